@@ -33,7 +33,8 @@ type Answer struct {
 	Code int16
 }
 
-// Pause sleeps, and counts that as waiting in the metrics of ctx's request. It reports false if ctx ends first.
+// Pause sleeps for d, and records the sleep as waiting time in the metrics of ctx's request. It reports false if ctx
+// ends first.
 func Pause(ctx context.Context, d time.Duration) bool {
 	defer metrics.WorkOf(ctx).Waited(time.Now())
 	return backoff.Sleep(ctx, d) == nil
@@ -47,7 +48,8 @@ type Machines struct {
 	wg      sync.WaitGroup
 }
 
-// New returns the machines of n partitions, which do nothing before Start. config returns the config of each.
+// New returns the machines of n partitions, which do nothing before Start. The function config returns the config of
+// each machine.
 func New(n int32, config func(partition int32) Config) *Machines {
 	ms := &Machines{cancel: func() {}}
 	for i := range n {
@@ -79,8 +81,8 @@ func (ms *Machines) Len() int32 { return int32(len(ms.all)) }
 // PartitionFor returns the partition that holds the state for id.
 func (ms *Machines) PartitionFor(id string) int32 { return PartitionFor(id, ms.Len()) }
 
-// Ask sends a request to the machine of a partition. The machine calls event with the request's token and passes the
-// result to its core.
+// Ask sends a request to the machine of a partition. The machine calls the function event with a token that identifies
+// the request, and passes the resulting event to its state machine (its [Core]).
 func (ms *Machines) Ask(ctx context.Context, partition int32, event func(Token) Event) *Call {
 	m := ms.all[partition]
 	q := &Call{machine: m, event: event, work: metrics.WorkOf(ctx), answer: make(chan Answer, 1)} // the loop never waits for a caller
@@ -113,7 +115,7 @@ func (q *Call) Wait(ctx context.Context) Answer {
 		return a
 	case <-ctx.Done():
 	case <-q.machine.done:
-		// The loop may have answered just before it ended.
+		// The machine may have answered just before it stopped.
 		select {
 		case a := <-q.answer:
 			return a

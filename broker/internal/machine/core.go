@@ -26,24 +26,25 @@ type Core interface {
 	Step(now time.Time, ev Event) Effects
 }
 
-// Effects is the output of a step, which the machine carries out.
+// Effects is the output of one call of Loaded or Step, which the machine carries out. A core numbers its records
+// consecutively, so that replies can wait for them.
 type Effects struct {
-	Records  []Record  // to append, in order; the last is number Seq
+	Records  []Record  // records to append, in order; the last one has the number Seq
 	Replies  []Reply   // in the order in which they were given
 	Notes    []Note    // lines for the broker's log
 	Seq      uint64    // number of the last record emitted so far, by any step
-	Deadline time.Time // when to step again with no event; zero if never
+	Deadline time.Time // when to call Step again even without an event; zero means never
 }
 
-// A Reply is sent once the record numbered After is committed.
+// A Reply is the response to a request. It is sent once the log has committed the record whose number is in After.
 type Reply struct {
-	Token Token // 0: Body is a [Task]
+	Token Token // the request; 0 means that Body is a [Task] to start
 	Body  any
 	After uint64
 }
 
 // A Task is work that a core cannot do itself, such as I/O. It runs in its own goroutine once the preceding records are
-// committed. A non-nil result is passed to Step, unless the core has been replaced in the meantime.
+// committed. A non-nil result is passed to Step, unless the machine has discarded the core in the meantime.
 type Task func(ctx context.Context) Event
 
 // A Note is a line for the log of the broker.

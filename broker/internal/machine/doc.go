@@ -4,8 +4,8 @@
 // coordinators.
 //
 // A [Core] is a pure state machine: it takes events and the time, and returns effects. Its state can be rebuilt from
-// its records in the log. A [Machine] is the goroutine that drives one core. It replays the log, steps the core for
-// each request, appends the core's records, and holds each reply back until the records that it depends on are in the
-// log. If an append fails, the state is ahead of the log, so the machine drops it and replays the log. In a cluster, a
-// machine has a core only while its broker leads the partition.
+// its records in the log. A [Machine] is the goroutine that drives one core. It replays the log, passes each request to
+// the core as an event, appends the core's records, and holds each reply back until the records that it depends on are
+// in the log. If an append fails, the state is ahead of the log, so the machine drops it and replays the log. In a
+// cluster, a machine has a core only while its broker leads the partition.
 package machine

@@ -22,8 +22,8 @@ var ErrPassedOver = errors.New("unknown entry")
 // partitions.
 type Log interface {
 	// Append writes recs in order and returns once they are below the high watermark. After an error the records may or
-	// may not be in the log, but the outcome is final and a later Replay shows it. Append retains neither recs nor
-	// their bytes.
+	// may not be in the log, but that does not change afterwards, and a later Replay shows which it is. Append retains
+	// neither recs nor their bytes.
 	Append(ctx context.Context, partition int32, recs []Record) error
 
 	// Replay calls fn with every entry of a partition, in order, from the start of the log to its end. The bytes of an
@@ -34,9 +34,9 @@ type Log interface {
 // Shared is implemented by a Log whose partitions may be led by other brokers. A machine runs only while this broker
 // leads its partition.
 type Shared interface {
-	// Term returns the log for this broker's current leadership term of a partition, or nil if it is not the leader.
-	// over is closed when leadership changes. A call on the log that fails because the term is over returns only after
-	// its context has ended.
+	// Term returns the log for this broker's current leadership term of a partition, or nil if the broker is not the
+	// leader. The channel named over is closed when leadership changes. If a call on the log fails because the term has
+	// ended, the call does not return until its context is canceled.
 	Term(partition int32) (log Log, over <-chan struct{})
 }
 
@@ -51,7 +51,8 @@ type Config struct {
 
 var reloadBackoff = backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// A Machine runs one core. All fields below the channels belong to the goroutine in run.
+// A Machine drives the state machine (the [Core]) of one partition. The fields from termLog on belong to the goroutine
+// that executes the method run.
 //
 //	        replay ended            append failed
 //	Loading ------------> Active ------------------> Loading
@@ -61,8 +62,8 @@ var reloadBackoff = backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * 
 // After the first failure the log is replayed at once. Further failures back off until an append succeeds, so that a
 // log that cannot be written is not read over and over.
 //
-// While an append is in flight, the machine keeps stepping events and collects their records for the next append (group
-// commit). Only the number of waiting requests limits these records.
+// While an append is in flight, the machine keeps passing events to the core, and collects the resulting records for
+// the next append (group commit). Only the number of waiting requests limits how many records collect.
 type Machine struct {
 	cfg Config
 	log *slog.Logger
@@ -70,7 +71,7 @@ type Machine struct {
 	inbox    chan *Call        // buffers a few calls; further callers block
 	done     chan struct{}     // closed when run has returned
 	replayed chan Core         // buffered, so a replay never waits for the loop
-	appended chan appendResult // likewise
+	appended chan appendResult // buffered, so an append never waits for the loop
 	tasks    chan taskResult
 	worker   sync.WaitGroup // the replay, the append and the tasks in flight
 
@@ -78,23 +79,23 @@ type Machine struct {
 	core      Core // nil while loading
 	lastToken Token
 	waiting   map[Token]*Call
-	held      []Reply  // replies that wait for records
+	held      []Reply  // replies that wait until their records are committed
 	pending   []Record // records that wait for an append
-	steps     []int    // number of pending records from each step, which are appended together
-	next      uint64   // number of the first record in pending
-	committed uint64   // number of the last record below the high watermark
+	steps     []int    // the number of pending records of each step; a step is appended as a unit
+	next      uint64   // sequence number of the first pending record
+	committed uint64   // sequence number of the last record below the high watermark
 	busy      bool     // an append is in flight
 	timer     *time.Timer
 	reload    time.Duration // pause before the next replay
 }
 
-// appendResult is the result of appending the records up to number last.
+// appendResult is the result of an append. The field last is the sequence number of its last record.
 type appendResult struct {
 	last uint64
 	err  error
 }
 
-// A taskResult is the event returned by a task that core started.
+// A taskResult is the event that a [Task] has returned, and the core that started the task.
 type taskResult struct {
 	core  Core
 	event Event
@@ -133,7 +134,8 @@ func (m *Machine) run(ctx context.Context) {
 	m.rejectAll(CodeNotAvailable)
 }
 
-// runTerm serves until over is closed or ctx ends, and leaves the machine without a core.
+// runTerm serves one leadership term, until the channel named over is closed or ctx ends. It leaves the machine without
+// a core.
 func (m *Machine) runTerm(ctx context.Context, over <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer m.endTerm()
@@ -231,7 +233,7 @@ func (m *Machine) applyEffects(ctx context.Context, fx Effects) {
 	m.startAppend(ctx)
 }
 
-// answer sends a reply, or starts it if it is a task. The caller may have stopped waiting: see [Call].
+// answer sends a reply, or starts it if it is a task. The sender of the request may have stopped waiting: see [Call].
 func (m *Machine) answer(ctx context.Context, r Reply) {
 	if task, ok := r.Body.(Task); ok {
 		m.startTask(ctx, task)
@@ -276,8 +278,9 @@ func (m *Machine) startAppend(ctx context.Context) {
 	})
 }
 
-// nextAppend removes the steps of the next append from m.steps and returns their record count. The records of one step
-// form a unit, such as the conversion of a group, and are split only if they exceed MaxAppendBytes.
+// nextAppend chooses the steps whose records go into the next append. It removes them from m.steps and returns their
+// record count. The records of one step form a unit, such as the conversion of a group, and are split only if they
+// exceed MaxAppendBytes.
 func (m *Machine) nextAppend() int {
 	size := 0
 	fits := func(recs []Record) (n int) {

@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/conf"
 )
 
-// An Ack acknowledges a range of records, with one type for all or with one for each.
+// An Ack acknowledges a range of records. It has either one acknowledgement type for the whole range, or one for each
+// record.
 type Ack = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 
 // The types of acknowledgements.
@@ -45,7 +46,8 @@ func checkAcks(acks []Ack, renews bool) error {
 	return nil
 }
 
-// acknowledge applies all of acks, which are well-formed, or none. Offsets before the start are ignored.
+// acknowledge applies either all of acks or none. They must have passed checkAcks. Offsets before the start of the
+// window, which is the range of records in flight, are ignored.
 func (w *window) acknowledge(now time.Time, member string, acks []Ack, cfg *conf.Share) error {
 	for _, a := range acks {
 		if err := w.checkLocks(member, a, cfg); err != nil {

@@ -12,14 +12,17 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
+// This file locks records for a member of a share group. A [window] holds the records of one partition that the group
+// has in flight.
+
 // An Acquired is a range of records that a member has locked.
 type Acquired = kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
 
-// maxTake is the maximum number of records of one batch that are locked at once. A batch may exceed the limit on
-// in-flight records, and this cap keeps the snapshot of a window below 1 MB.
+// maxTake is the maximum number of records of one batch that are locked at once. Batches are normally locked whole,
+// even beyond the limit on in-flight records. Without this cap, the stored state of a window could exceed 1 MB.
 const maxTake = 20_000
 
-// blocked is the next offset of a window that has nothing to hand out until records are acknowledged.
+// blocked is the result of [window.next] if no record can be handed out until others are acknowledged.
 const blocked = math.MaxInt64
 
 // next returns the first offset that a member could get, or blocked.
@@ -39,7 +42,7 @@ func (w *window) next(cfg *conf.Share) int64 {
 type claim struct {
 	member    string
 	records   int64 // how many it wants
-	exact     bool  // never exceed records, even if that splits a batch (KIP-1206)
+	exact     bool  // never exceed the field records, even if that splits a batch (KIP-1206)
 	batchSize int64 // preferred length of an acquired range in the response
 }
 
@@ -57,12 +60,13 @@ type acquisition struct {
 	until time.Time
 
 	capacity int64 // how many more records may be put in flight
-	fresh    int64 // records that are delivered for the first time
+	fresh    int64 // the number of records that are delivered for the first time
 	suspects bool  // the records have failed repeatedly, so they are not mixed with others
 	got      []Acquired
 }
 
-// acquire locks available records of s, lowest offsets first. Offsets that have nothing to deliver are marked done.
+// acquire locks the available records in the range s, lowest offsets first. Offsets that have nothing to deliver are
+// marked as done.
 func (w *window) acquire(now time.Time, c claim, s logRange, cfg *conf.Share) []Acquired {
 	if s.first > w.end() {
 		return nil // the group was reset while the log was read
@@ -126,7 +130,8 @@ func (a *acquisition) takeBatch(b seglog.Placed) bool {
 	return w.end() >= b.End
 }
 
-// take locks up to n records from first, whose status is was, and returns how many it locked.
+// take locks up to n records, starting at the offset first, and returns how many it locked. The argument was is their
+// current status.
 func (a *acquisition) take(first, n int64, was status) int64 {
 	if !a.admits(was) {
 		return 0
@@ -154,9 +159,9 @@ func (a *acquisition) take(first, n int64, was status) int64 {
 
 // admits reports whether records with status s may be delivered together with the records locked so far.
 //
-// A record that crashes its consumer must not use up the delivery attempts of its neighbours. So after half of their
-// attempts, records are delivered apart from other records, in groups that halve each time, and alone on the last
-// attempt.
+// A record that crashes its consumer must not use up the delivery attempts of its neighbours. So once records have used
+// half of their attempts, they are delivered apart from other records. The size of such a delivery halves with each
+// attempt, and on its last attempt a record is delivered alone.
 func (a *acquisition) admits(s status) bool {
 	limit := a.cfg.DeliveryLimit
 	half := max(2, (limit+1)/2)

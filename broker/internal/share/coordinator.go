@@ -62,7 +62,8 @@ func (t ctxLock) lock(ctx context.Context) bool {
 
 func (t ctxLock) unlock() { <-t }
 
-// New returns a coordinator without share partitions. It has no goroutine and no topic until a group needs them.
+// New returns a coordinator without share partitions. A share partition is the delivery state of one group in one topic
+// partition. It has no goroutine and no topic until a group needs them.
 func New(cfg Config) *Coordinator {
 	c := &Coordinator{cfg: cfg, opening: newCtxLock(), byGroup: make(map[string]*groupSessions)}
 	for i := range c.joinLocks {
@@ -105,7 +106,8 @@ func (c *Coordinator) Close() {
 	c.watchers.Wait()
 }
 
-// A request waits up to loadTries times loadPause for a core that is loading.
+// While the state machine (core) of a group is loading, a request retries up to loadTries times, with a pause of
+// loadPause.
 const (
 	loadPause = 10 * time.Millisecond
 	loadTries = 300
@@ -114,8 +116,9 @@ const (
 // errUnavailable carries an error code that share consumers retry.
 var errUnavailable = fmt.Errorf("the state of the share group is not available: %w", kerr.KafkaStorageError)
 
-// ask calls fn in the core of a group, and returns its result once the record numbered after is committed. If an append
-// fails, fn is called again in a new core. fn may still run after ask has returned.
+// ask runs fn on the state machine (core) that holds a group. fn returns a result and the sequence number of a record.
+// ask returns the result once that record is committed to the log. If an append fails, the core is reloaded and fn is
+// called again. fn may still run after ask has returned.
 func ask[R any](ctx context.Context, c *Coordinator, group string, fn func(*core) (_ R, after uint64)) (R, error) {
 	ms := c.machines.Load()
 	if ms == nil {

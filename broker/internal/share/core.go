@@ -24,7 +24,8 @@ func (p Partition) compare(o Partition) int {
 	return cmp.Or(bytes.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.Index, o.Index))
 }
 
-// A key identifies a share partition, and the timer of its earliest lock expiry.
+// A key identifies a share partition, which is the delivery state of one group in one topic partition. It also
+// identifies the timer for that share partition's earliest lock expiry.
 type key struct {
 	group string
 	Partition
@@ -33,29 +34,30 @@ type key struct {
 // Compare orders timers that are due at the same time.
 func (k key) Compare(o key) int { return cmp.Or(cmp.Compare(k.group, o.group), k.compare(o.Partition)) }
 
-// A queue is a share partition in a core.
+// A queue is a share partition. Its [window] holds the records in flight.
 type queue struct {
 	key
 	window
 	leaderEpoch        int32  // the partition's leader epoch in which the window's offsets are valid
-	startSeq           uint64 // number of the record that set the start offset
+	startSeq           uint64 // sequence number of the state record that set the start offset
 	writingDeadLetters bool   // dead letters are being written
 }
 
-// A host is the broker as a core sees it. Only writeDeadLetters may block.
+// A host gives a core access to the rest of the broker. Only writeDeadLetters may block.
 type host interface {
 	config(group string) *conf.Share
-	// leaderEpoch reports false if the partition does not exist.
+	// leaderEpoch returns the leader epoch of a partition, or false if the partition does not exist.
 	leaderEpoch(p Partition) (epoch int32, ok bool)
 	// epochEnd returns the end offset of a leader epoch in a partition.
 	epochEnd(p Partition, epoch int32) int64
-	// changed reports a change in a queue. If offers is set, waiting fetches may now get records.
+	// changed is called after a queue has changed. If the argument offers is set, waiting fetches may now get records.
 	changed(group string, t tally, offers bool)
 	// writeDeadLetters reports false if ctx ends before the dead letters are written.
 	writeDeadLetters(ctx context.Context, k key, runs []run) bool
 }
 
-// A core holds the share partitions of the groups of one partition of __share_group_state. See [machine.Core].
+// A core is the state machine for one partition of __share_group_state. It holds the share partitions of that
+// partition's groups. See [machine.Core].
 type core struct {
 	host   host
 	groups map[string]map[Partition]*queue // no map is empty
@@ -90,7 +92,7 @@ func (c *core) Replay(e machine.Entry) error {
 }
 
 // Loaded implements [machine.Core]. A power failure may have truncated a topic but kept the acknowledgements of the
-// lost records. Loaded drops them, so that they do not apply to new records at the same offsets.
+// lost records. Loaded drops those acknowledgements, so that they do not apply to new records at the same offsets.
 func (c *core) Loaded(now time.Time) machine.Effects {
 	return c.Step(now, event(func(c *core) {
 		c.dropDeleted()
@@ -105,7 +107,7 @@ func (c *core) Loaded(now time.Time) machine.Effects {
 					}
 				})
 			}
-			c.host.changed(group, tally{}, true) // after a failed append, fetches may wait for the locks that are gone
+			c.host.changed(group, tally{}, true) // wake the fetches that wait for locks which the reload has dropped
 		}
 	}))
 }
@@ -205,8 +207,8 @@ func (c *core) deadLetterTask(q *queue, due []run) machine.Task {
 	}
 }
 
-// reset gives a share partition a new start offset and no in-flight records. The record is durable, because choosing
-// the start offset again after a power failure would skip records.
+// reset gives a share partition a new start offset and no in-flight records. The new state is synced to disk. If a
+// power failure lost it, the start offset would be chosen again, and records could be skipped.
 func (c *core) reset(k key, start int64) {
 	epoch, ok := c.host.leaderEpoch(k.Partition)
 	if !ok {
@@ -235,7 +237,7 @@ func (c *core) subscribe(group string, topic [16]byte, partitions int32) {
 	}
 }
 
-// drop deletes the share partitions of a group for which unwanted reports true, and returns their topics.
+// drop deletes the share partitions of a group for which the function unwanted reports true, and returns their topics.
 func (c *core) drop(group string, unwanted func(Partition) bool) map[[16]byte]bool {
 	dropped := make(map[[16]byte]bool)
 	for _, q := range c.queues(group) {

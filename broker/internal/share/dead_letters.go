@@ -30,8 +30,8 @@ const (
 	letterBatchBytes  = 1 << 20
 )
 
-// writeDeadLetters writes a dead letter for each record of runs (KIP-1191), at least once. If the topic is unusable,
-// the dead letters are dropped, as in Kafka, so that the group does not stall.
+// writeDeadLetters writes a dead letter (KIP-1191) for each record in the offset ranges named runs, at least once. If
+// the topic is unusable, the dead letters are dropped, as in Kafka, so that the group does not stall.
 func (c *Coordinator) writeDeadLetters(ctx context.Context, k key, runs []run) bool {
 	p := deadLetterWriter{c: c, key: k}
 	for {
@@ -102,7 +102,8 @@ func (p *deadLetterWriter) write(ctx context.Context, runs []run) (err error) {
 	return p.to.Secure(ctx, p.to.Log.LogEndOffset()) // they must be durable before the records are marked done
 }
 
-// originals yields the records of the batches that overlap runs, as far as they can still be read.
+// originals yields the records of the batches that overlap the offset ranges named runs, as far as they can still be
+// read.
 func originals(log *seglog.Log, runs []run) iter.Seq[seglog.Record] {
 	return func(yield func(seglog.Record) bool) {
 		at := log.LogStartOffset()
@@ -118,7 +119,8 @@ func originals(log *seglog.Log, runs []run) iter.Seq[seglog.Record] {
 					}
 					return nil
 				})
-				if errors.Is(err, errStopIteration) { // any other error may be why the records were rejected
+				// Other errors are ignored, because they may be the reason why the records were rejected.
+				if errors.Is(err, errStopIteration) {
 					return
 				}
 				at = batch.NextOffset
@@ -127,8 +129,8 @@ func originals(log *seglog.Log, runs []run) iter.Seq[seglog.Record] {
 	}
 }
 
-// letter returns a dead letter without key and value. The headers and the two messages match Kafka's, because programs
-// rely on them.
+// letter returns a dead letter without key and value. Its headers, including the error messages in them, match Kafka's,
+// because programs rely on them.
 func (p *deadLetterWriter) letter(r *run, offset int64) seglog.Record {
 	why := "Offset rejected by client."
 	if r.state == exhausted {

@@ -22,7 +22,7 @@ type Fetch struct {
 	MinBytes, MaxBytes    int
 	MaxRecords, BatchSize int64
 	Exact                 bool // MaxRecords applies even if it splits a batch
-	// Charge blocks until the quota of the client allows n bytes of records, or reports false.
+	// Charge blocks until the client's quota allows n bytes of records. It reports false if the wait takes too long.
 	Charge func(ctx context.Context, n int) bool
 }
 
@@ -32,7 +32,7 @@ type fetchCall struct {
 	req     *Fetch
 	sources []source // in the order in which they are read
 
-	bytes   int // of the response so far
+	bytes   int // the size of the response so far
 	records int64
 	failed  bool // an error must be returned to the client at once
 	waited  time.Duration
@@ -74,8 +74,8 @@ func (c *Coordinator) Fetch(ctx context.Context, r *Fetch) (Response, error) {
 	return resp, nil
 }
 
-// findSources updates the session. A partition that does not exist is reported once and leaves the session, which
-// bounds its size.
+// findSources updates the share session, and sets the partitions to read. A partition that does not exist is reported
+// once and then removed from the session, so that such partitions cannot make the session grow without limit.
 func (f *fetchCall) findSources() {
 	all, first := f.c.update(f.session, f.Parts, f.req.Forget)
 	var missing []Partition
@@ -153,7 +153,7 @@ func (f *fetchCall) try(ctx context.Context, patient bool) bool {
 	return f.failed || f.records > 0
 }
 
-// charge waits for the client's quota. If that takes too long, the records are released and the delivery does not
+// charge waits for the client's quota. If the wait takes too long, the records are released and the delivery does not
 // count.
 func (f *fetchCall) charge(ctx context.Context) {
 	start := time.Now()

@@ -17,8 +17,8 @@ func (c *Coordinator) joinLock(id string) ctxLock {
 	return c.joinLocks[machine.PartitionFor(id, int32(len(c.joinLocks)))]
 }
 
-// Heartbeat serves a ShareGroupHeartbeat request. A member learns of a partition only after its share partition is in
-// the log.
+// Heartbeat serves a ShareGroupHeartbeat request. A member learns of an assigned partition only after the group's
+// delivery state for that partition (its share partition) is in the log.
 func (c *Coordinator) Heartbeat(ctx context.Context, client group.Client, req *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
 	unavailable := &kmsg.ShareGroupHeartbeatResponse{Version: req.Version, ErrorCode: machine.CodeNotAvailable}
 	if req.MemberEpoch == 0 {
@@ -44,7 +44,7 @@ func (c *Coordinator) Heartbeat(ctx context.Context, client group.Client, req *k
 	return resp
 }
 
-// create is like do, but first opens the state topic, because fn may add the first share partition.
+// create is like [Coordinator.do], but first opens __share_group_state, because fn may add the first share partition.
 func (c *Coordinator) create(ctx context.Context, id string, fn event) error {
 	if err := c.Open(ctx); err != nil {
 		c.cfg.Logger.Error("share group can't start", "group", id, "err", err)
@@ -53,8 +53,8 @@ func (c *Coordinator) create(ctx context.Context, id string, fn event) error {
 	return c.do(ctx, id, fn)
 }
 
-// whileEmpty calls fn if id is a share group without members, and blocks joins meanwhile. With create, it creates a
-// missing group. It returns an error code and its message.
+// whileEmpty calls fn if id is a share group without members, and blocks joins meanwhile. If create is set, it creates
+// a missing group. It returns an error code and its message.
 func (c *Coordinator) whileEmpty(ctx context.Context, id string, create bool, fn func() error) (int16, *string) {
 	if !c.joinLock(id).lock(ctx) {
 		return machine.CodeNotAvailable, nil

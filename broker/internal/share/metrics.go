@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxSeries     = 2000 // pairs of group and topic; with more, the per-topic metrics are omitted
+	maxSeries     = 2000 // limit on the pairs of group and topic; above it, per-topic metrics are omitted
 	scrapeTimeout = time.Second
 )
 
@@ -64,7 +64,7 @@ func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// sums adds up the progress by group and topic. It omits the groups of a core that is loading.
+// sums adds up the progress by group and topic. It omits the groups whose state is still loading.
 func (m *collector) sums() map[[2]string]progress {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()

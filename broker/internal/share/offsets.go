@@ -22,7 +22,8 @@ type progress struct {
 	locked     int64
 }
 
-// progress returns the progress of all share partitions of a group, sorted. It must run on the core's goroutine.
+// progress returns the progress of a group in all its partitions, sorted. It must run on the goroutine of the state
+// machine core.
 func (c *Coordinator) progress(core *core, group string) (all []progress) {
 	for _, q := range core.queues(group) {
 		part, err := c.find(q.Partition)

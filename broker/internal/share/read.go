@@ -15,16 +15,17 @@ import (
 	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
-// A position is where a fetch continues in a share partition.
+// A position is where a fetch of a share group continues in a partition.
 type position struct {
-	next     int64 // the first offset that a member could get; or unset, blocked or unassigned
+	next     int64 // the first offset that a member could get, or one of the constants unset, blocked and unassigned
 	inFlight int64 // the offset after the records in flight
 }
 
 // unassigned is the next offset of a partition that the group has never been assigned.
 const unassigned = -2
 
-// resolvePositions returns the position of each source. It first chooses a start offset for sources that have none.
+// resolvePositions returns the position in each partition that the fetch reads. It first chooses a start offset for the
+// partitions that have none.
 func (f *fetchCall) resolvePositions(ctx context.Context) ([]position, error) {
 	places, err := f.positions(ctx, nil)
 	if err != nil || !slices.ContainsFunc(places, func(p position) bool { return p.next == unset }) {
@@ -87,7 +88,7 @@ func (f *fetchCall) end(s source) int64 {
 	return s.part.HighWatermark()
 }
 
-// enough estimates whether the response would have MinBytes, or an error.
+// enough estimates whether the fetch can stop waiting, because the response would have MinBytes or an error.
 func (f *fetchCall) enough(places []position) bool {
 	lack := min(f.req.MinBytes, f.req.MaxBytes)
 	for i, s := range f.sources {
@@ -127,12 +128,12 @@ func (f *fetchCall) read(ctx context.Context, s source, at position) error {
 	case err != nil:
 		f.c.cfg.Logger.Error("share fetch", "topic", s.part.Topic.Name, "partition", s.Index, "offset", at.next, "err", err)
 		return err
-	case log.first == log.end: // its next batch does not fit
+	case log.first == log.end: // the partition's next batch does not fit into the response
 		return nil
 	}
 	got, err := f.acquire(ctx, s, log)
 	if len(got) == 0 {
-		f.session.waiter.Signal() // the window has moved past offsets without records, so try again
+		f.session.waiter.Signal() // the position has moved past offsets without records, so try again
 		return err
 	}
 	slice.Narrow(log.batchAt(got[0].FirstOffset), log.batchAt(got[len(got)-1].LastOffset))

@@ -12,7 +12,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// snapshotVersion begins the keys and the values of Kafka's ShareSnapshot, the only type of record here.
+// snapshotVersion is the version number that begins the key and the value of Kafka's ShareSnapshot record. A snapshot
+// holds the delivery state of one group in one partition. The broker writes no other type of record to
+// __share_group_state.
 const snapshotVersion = 0
 
 // The states of records in a snapshot.
@@ -36,7 +38,8 @@ func parseKey(b []byte) (key, error) {
 	return key{r.String(), Partition{r.Uuid(), r.Int32()}}, r.Complete()
 }
 
-// stored returns the runs to persist. It drops the locks, and omits records that are still on their first delivery.
+// stored returns the ranges of in-flight records to persist. It drops the locks, and omits records that are still on
+// their first delivery.
 func (w *window) stored() (runs []run) {
 	for _, r := range w.runs {
 		r.status = status{state: r.state, deliveries: r.deliveries}
@@ -54,11 +57,11 @@ func (w *window) stored() (runs []run) {
 	return runs
 }
 
-// snapshot returns the value of the record of q.
+// snapshot encodes the state of q as the value of a ShareSnapshot record.
 func (q *queue) snapshot(nowMs int64) []byte {
 	runs := q.stored()
 	b := kbin.AppendInt16(make([]byte, 0, 48+20*len(runs)), snapshotVersion)
-	b = kbin.AppendInt64(b, 0) // SnapshotEpoch and StateEpoch: there are no updates and no other writers
+	b = kbin.AppendInt64(b, 0) // SnapshotEpoch and StateEpoch, unused without ShareUpdate records or other writers
 	b = kbin.AppendInt32(b, q.leaderEpoch)
 	b = kbin.AppendInt64(b, q.start)
 	b = kbin.AppendInt64(kbin.AppendInt64(b, nowMs), nowMs)

@@ -19,7 +19,7 @@ import (
 // A Request has the fields that ShareFetch and ShareAcknowledge have in common.
 type Request struct {
 	Group, Member string
-	Epoch         int32 // of the share session
+	Epoch         int32 // the epoch of the share session
 	Renews        bool  // acknowledgements may renew locks
 	Parts         []Part
 	Gone          <-chan struct{} // closed when the connection has ended and all its requests are handled
@@ -41,7 +41,7 @@ func (r *Request) hasAcks() bool {
 type Response struct {
 	LockDuration time.Duration
 	Topics       [][]*Result   // the partitions of each topic
-	Waited       time.Duration // for records, or for the quota
+	Waited       time.Duration // the time spent waiting for records or for the quota
 }
 
 // A Result is the part of a response for one partition.

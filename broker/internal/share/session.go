@@ -24,13 +24,13 @@ const (
 
 // groupSessions holds the share sessions of one group.
 type groupSessions struct {
-	// reading is held from reading the windows' positions until the acquisition, so that two fetches do not read the
-	// log for the same records.
+	// reading is held by a fetch from the time it looks up the group's positions until it has locked its records. So
+	// two fetches do not read the log for the same records.
 	reading ctxLock
 
 	// Guarded by the coordinator's mu:
 	sessions map[string]*session // by member
-	cfg      *conf.Share         // cached while the two fields below are current, because it is slow to build
+	cfg      *conf.Share         // slow to build, so it is cached until the next two fields change
 	set      map[string]string   // the group's own configs
 	letters  bool                // dead-letter topics are switched on
 }
@@ -116,7 +116,8 @@ func (c *Coordinator) leave(ctx context.Context, s *session) {
 	s.shared.reading.lock(ctx)
 	defer s.shared.reading.unlock()
 	if !closed(s.ended) {
-		_ = c.do(ctx, s.group, func(c *core) { c.abandon(s.group, s.member) }) // a core that fails loses all locks
+		// An error does not matter, because a state machine that fails drops all locks.
+		_ = c.do(ctx, s.group, func(c *core) { c.abandon(s.group, s.member) })
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,7 +135,8 @@ func closed(ch <-chan struct{}) bool {
 	}
 }
 
-// update adds partitions to a session and removes others. It returns all of them, and the index of the one to read first.
+// update adds partitions to a session and removes others. It returns all partitions of the session, and the index of
+// the one to read first.
 func (c *Coordinator) update(s *session, add []Part, forget []Partition) (all []Partition, first int) {
 	c.mu.Lock()
 	all, served := s.partitions, s.served

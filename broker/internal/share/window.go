@@ -33,7 +33,7 @@ const (
 type status struct {
 	state      state
 	deliveries int16
-	cohortSize int64     // how many records were first delivered with it
+	cohortSize int64     // the number of records in the fetch that first delivered it
 	member     string    // the member that holds the lock
 	until      time.Time // when the lock expires
 }
@@ -51,13 +51,14 @@ func (r *run) len() int64 { return r.end - r.first }
 // unset is the start offset of a window from which nobody has fetched yet.
 const unset = -1
 
-// A window holds the records of a partition that a group has in flight. All records before start are done, and no
-// record after the runs has been delivered. The owner must call compact after any change.
+// A window holds the records of a partition that a group has in flight, as a list of runs. All records before the
+// offset start are done, and no record after the last run has been delivered. The owner must call the method compact
+// after any change.
 type window struct {
 	start int64
-	runs  []run // from start on, without holes
+	runs  []run // contiguous, beginning at the offset start
 	dirty bool  // a change has to be stored
-	tally tally // since the owner last took it
+	tally tally // the counts since the owner last collected them
 }
 
 // A tally counts records by what happened to them.
@@ -90,7 +91,8 @@ func (w *window) index(offset int64) int {
 	return sort.Search(len(w.runs), func(i int) bool { return w.runs[i].end > offset })
 }
 
-// split makes a run begin at offset if that is in flight, and returns its index.
+// split splits a run so that a new run begins at offset, if that offset is in flight. It returns the index of the run
+// that begins there.
 func (w *window) split(offset int64) int {
 	i := w.index(offset)
 	if i == len(w.runs) || w.runs[i].first >= offset {
@@ -109,7 +111,7 @@ func (w *window) each(first, end int64, fn func(*run)) {
 	}
 }
 
-// extend puts all records before end in flight.
+// extend puts all records before the offset end in flight.
 func (w *window) extend(end int64) {
 	if first := w.end(); first < end {
 		w.runs = append(w.runs, run{first: first, end: end})
@@ -151,7 +153,7 @@ func (w *window) dropFrom(logEnd int64) {
 
 func (w *window) finish(r *run) { r.status, w.dirty = status{state: done}, true }
 
-// giveUp ends the delivery of r for good. why is rejected or exhausted.
+// giveUp ends the delivery of r for good. The argument why is the state rejected or the state exhausted.
 func (w *window) giveUp(r *run, why state, cfg *conf.Share) {
 	r.status, w.dirty = status{state: why, deliveries: r.deliveries}, true
 	if cfg.DeadLetterTopic == "" {
@@ -168,7 +170,7 @@ func (w *window) release(r *run, cfg *conf.Share) {
 	}
 }
 
-// expire releases the locked records for which ended reports true.
+// expire releases the locked records for which the function ended reports true.
 func (w *window) expire(cfg *conf.Share, ended func(*run) bool) {
 	for i := range w.runs {
 		if r := &w.runs[i]; r.state == acquired && ended(r) {

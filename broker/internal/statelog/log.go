@@ -84,7 +84,7 @@ func appendRecords(ctx context.Context, part *topics.Partition, recs []machine.R
 		recs = recs[n:]
 	}
 	failpoint.Hit(failpoint.OffsetsCommit)
-	// The flush goes on if the client disconnects: the append cannot be undone.
+	// The flush continues if the client disconnects, because the append cannot be undone.
 	flush := part.Flush
 	if durable {
 		flush = part.Secure
@@ -140,7 +140,7 @@ func replayRecords(ctx context.Context, part *topics.Partition, fn func(machine.
 		if err != nil {
 			return fmt.Errorf("read %s-%d at %d: %w", part.Topic.Name, part.Index, at, err)
 		}
-		if r.NextOffset <= at { // no progress; a read skips the gaps that compaction leaves
+		if r.NextOffset <= at { // a read must advance, even over the gaps that compaction leaves
 			return fmt.Errorf("read %s-%d at %d: nothing before %d", part.Topic.Name, part.Index, at, end)
 		}
 		if err := eachEntry(r.Data, fn); err != nil {

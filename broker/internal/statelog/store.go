@@ -27,8 +27,8 @@ const (
 	ShareTopic        = topics.ShareState       // share partitions
 )
 
-// MaxAppendBytes limits the records that a coordinator appends at once. It is below Kafka's largest batch size, which
-// also has to hold the overhead of each record.
+// MaxAppendBytes limits the total size of the keys and values that a coordinator appends at once. It is below Kafka's
+// default batch size limit, which leaves room for the overhead of each record.
 const MaxAppendBytes = 1_000_000
 
 // A Store creates the internal topics and presents them as logs to the coordinators. Its fields must not change after

@@ -61,7 +61,7 @@ func call[Q, A any](ctx context.Context, l *txnLogs, node int32, method mesh.Met
 	return mesh.Call(ctx, l.Cluster.Mesh, other.Addr, method, request, l.CallTimeout)
 }
 
-// AddAtCoordinator is Add on whichever broker coordinates the transaction.
+// AddAtCoordinator runs [Transactions.Add] on the broker that coordinates the transaction.
 func (ts *Transactions) AddAtCoordinator(ctx context.Context, a Addition) []int16 {
 	l := ts.logs
 	if l.Cluster == nil {
@@ -81,7 +81,7 @@ func (ts *Transactions) AddAtCoordinator(ctx context.Context, a Addition) []int1
 }
 
 // atLeaders runs w on the leader of each partition, and retries when a leader changes. It returns the end offsets, as
-// work does.
+// [txnLogs.work] does.
 func (l *txnLogs) atLeaders(ctx context.Context, w txnWork) ([]int64, error) {
 	if l.Cluster == nil {
 		return l.work(ctx, w)
@@ -90,7 +90,7 @@ func (l *txnLogs) atLeaders(ctx context.Context, w txnWork) ([]int64, error) {
 	defer cancel()
 	ends, errs := make([]int64, len(w.Places)), slices.Repeat([]error{topics.ErrNotLeader}, len(w.Places))
 	for try := 1; ; try++ {
-		byLeader := make(map[int32][]int) // indexes of the places that are not done
+		byLeader := make(map[int32][]int) // by leader, the indexes in w.Places of the unfinished partitions
 		for i, p := range w.Places {
 			if part := l.find(p.Partition); errs[i] != nil && part != nil {
 				byLeader[part.Leader] = append(byLeader[part.Leader], i)
@@ -109,7 +109,8 @@ func (l *txnLogs) atLeaders(ctx context.Context, w txnWork) ([]int64, error) {
 	}
 }
 
-// atLeader runs w on one broker for the places at indexes, and stores the results in ends and errs.
+// atLeader runs w on one broker, for the elements of w.Places at the given indexes. It stores the results in ends and
+// errs.
 func (l *txnLogs) atLeader(ctx context.Context, leader int32, w txnWork, indexes []int, ends []int64, errs []error) {
 	some := txnWork{Marker: w.Marker, Known: l.Meta.Image().Offset}
 	for _, i := range indexes {
@@ -123,8 +124,11 @@ func (l *txnLogs) atLeader(ctx context.Context, leader int32, w txnWork, indexes
 	}
 }
 
-// workAt runs w on one broker. An abandoned call may still arrive after its retry has succeeded. A marker that no
-// offset ties to one transaction could then end the next transaction, so such a marker is sent with tickets.
+// workAt runs w on one broker.
+//
+// A call that has timed out may still arrive after its retry has succeeded, and its marker could then end the
+// producer's next transaction. Usually [txn.Place.Before] prevents that. If a place has no such offset, workAt first
+// fetches tickets and sends them with the marker.
 func (l *txnLogs) workAt(ctx context.Context, node int32, w txnWork) (_ []int64, err error) {
 	if node == l.NodeID {
 		return l.work(ctx, w)

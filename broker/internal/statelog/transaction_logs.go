@@ -34,7 +34,7 @@ type txnWork struct {
 	// Tickets is empty, or has the result of [txnLogs.tickets] for each place. A ticket prevents the marker from being
 	// written after a later marker.
 	Tickets []ticket `json:",omitempty"`
-	Known   int64    // offset of the coordinator's metadata
+	Known   int64    // the coordinator's metadata offset, which the receiver must have reached
 }
 
 // Flush implements [txn.Logs].
@@ -90,7 +90,7 @@ func (l *txnLogs) work(ctx context.Context, w txnWork) ([]int64, error) {
 			errs[i] = part.AwaitHighWatermark(ctx, ends[i])
 		}
 		if ends[i] == 0 {
-			ends[i] = -1 // as [txn.Place.Before], 0 would let a repeated marker end a later transaction
+			ends[i] = -1 // 0 would mean no limit in [txn.Place.Before], so a marker could end a later transaction
 		}
 		if errors.Is(errs[i], seglog.ErrClosed) && (l.Cluster == nil || l.find(w.Places[i].Partition) == nil) {
 			errs[i] = nil // the topic was deleted
@@ -126,14 +126,16 @@ func markerAt(m txn.Marker, p txn.Place) seglog.Marker {
 	return seglog.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit, Before: p.Before}
 }
 
-// mark writes one marker. Unless end is 0, the caller must flush the partition up to end.
+// mark writes one marker. Unless the returned offset is 0, the caller must flush the partition up to that offset.
 func (l *txnLogs) mark(ctx context.Context, part *topics.Partition, m seglog.Marker) (end int64, err error) {
 	if part.Topic.Name == OffsetsTopic {
 		ticket := part.Log.Ticket(m.ProducerID)
 		if err := l.endOffsets(ctx, part, m); err != nil || l.Cluster == nil || ticket != part.Log.Ticket(m.ProducerID) {
 			return 0, err
 		}
-		m.Ticket = ticket // no group had offsets in the transaction, but the marker must fence late commits
+		// The group coordinator wrote no marker, because no group had offsets in the transaction. A marker is still
+		// needed to fence late offset commits.
+		m.Ticket = ticket
 	}
 	return part.EndTransaction(m)
 }
@@ -163,7 +165,7 @@ const loadPause = 10 * time.Millisecond
 func (l *txnLogs) Open() []txn.Open {
 	var all []txn.Open
 	for p := range l.Topics.Partitions() {
-		if p.Topic.IsMirror() { // its transactions belong to the source cluster
+		if p.Topic.IsMirror() { // a mirror topic's transactions belong to the cluster that it copies
 			continue
 		}
 		for _, o := range p.Log.OpenTransactions() {

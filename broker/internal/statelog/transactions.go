@@ -23,7 +23,7 @@ type TransactionsConfig struct {
 	Groups        *group.Coordinator // ends the transactions that have committed offsets
 	NewProducerID func(context.Context) (int64, error)
 
-	Partitions   int32         // of [TransactionsTopic], if it has to be created
+	Partitions   int32         // the partition count of [TransactionsTopic], if it has to be created
 	MaxTimeout   time.Duration // transaction.max.timeout.ms
 	IDExpiration time.Duration // transactional.id.expiration.ms
 }
@@ -38,9 +38,9 @@ type Transactions struct {
 	running atomic.Pointer[txn.Coordinator]
 }
 
-// OpenTransactions starts the coordinator at once if it has stored state, or in a cluster, where it may be given state
-// at any time. Otherwise the coordinator starts on first use. ctx bounds this call; the coordinator runs until serving
-// ends.
+// OpenTransactions starts the coordinator at once if it has stored state. It also does so in a cluster, where the
+// broker may take over state at any time. Otherwise the coordinator starts on first use. ctx bounds only this call. The
+// coordinator runs until the context named serving is canceled.
 func OpenTransactions(ctx, serving context.Context, cfg TransactionsConfig) (*Transactions, error) {
 	ts := &Transactions{logs: &txnLogs{cfg.Store, cfg.Groups}}
 	ts.start = func(ctx context.Context) (*txn.Coordinator, error) { return ts.newCoordinator(ctx, serving, &cfg) }
@@ -60,7 +60,8 @@ func (ts *Transactions) Close() {
 	}
 }
 
-// Coordinator returns the coordinator, which it starts if necessary, or else the error code for the response.
+// Coordinator returns the coordinator, and starts it if necessary. If it cannot start, the result is the error code for
+// the response.
 func (ts *Transactions) Coordinator(ctx context.Context) (*txn.Coordinator, int16) {
 	c, err := ts.coordinator(ctx)
 	if err != nil {
@@ -115,7 +116,7 @@ func (ts *Transactions) newCoordinator(ctx, serving context.Context, cfg *Transa
 
 // An Addition holds the arguments of [txn.Coordinator.Add]. Brokers send it to each other as JSON.
 type Addition struct {
-	ID         []byte // JSON would change a string that is not UTF-8
+	ID         []byte // the transactional id, as bytes because JSON would alter invalid UTF-8
 	ProducerID int64
 	Epoch      int16
 	Partitions []txn.Partition

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// An addEvent adds partitions to a transaction. The first one begins the transaction. Its reply has an error code per
-// partition.
+// An addEvent adds partitions to a transaction. Adding the first partition begins the transaction. The reply has an
+// error code per partition.
 type addEvent struct {
 	token      token
 	id         string
 	by         producer
 	partitions []Partition
-	version    int16 // the client's transaction version; since 2, partitions are added implicitly
+	version    int16 // the client's transaction version; from version 2, Produce adds partitions
 	verify     bool  // only check whether the partitions are part of the open transaction
 }
 

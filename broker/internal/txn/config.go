@@ -30,7 +30,7 @@ type Place struct {
 	Before int64 // if above 0, the marker is only for a transaction that began before this offset
 }
 
-// An Open is an open transaction found in the log of a partition.
+// An Open value describes an open transaction that was found in the log of a partition.
 type Open struct {
 	Partition
 	ProducerID    int64
@@ -42,7 +42,7 @@ type Open struct {
 type Logs interface {
 	// Flush makes the records of partitions durable and returns their end offsets. It skips deleted partitions.
 	Flush(ctx context.Context, partitions []Partition) (ends []int64, err error)
-	// Mark writes a marker to each of places. It skips deleted partitions.
+	// Mark writes the marker m to each of the given partitions. It skips deleted partitions.
 	Mark(ctx context.Context, m Marker, places []Place) error
 	// Open lists the open transactions of all partitions.
 	Open() []Open
@@ -55,8 +55,9 @@ type Config struct {
 	Partitions int32       // Partitions of __transaction_state. Default: 50.
 	Epoch      int32       // The coordinator epoch, which increases with each start.
 
-	// EpochOf replaces Epoch in a cluster: it returns the leader epoch of a partition of Log. The coordinator then
-	// knows only some transactional ids, so it never aborts a transaction as orphaned.
+	// EpochOf replaces Epoch in a cluster: it returns the leader epoch of a partition of Log. In a cluster, a
+	// coordinator knows only some transactional ids. So it does not abort the open transactions whose id it does not
+	// know, as it does on a single broker.
 	EpochOf func(partition int32) int32
 
 	// NewProducerID returns an id that no producer had before.

@@ -63,7 +63,8 @@ func (c *Coordinator) Close() {
 // PartitionFor is the partition of __transaction_state that holds a transactional id.
 func (c *Coordinator) PartitionFor(id string) int32 { return c.machines.PartitionFor(id) }
 
-// ask sends an event to the core that holds id, once the coordinator is ready, and waits for the reply.
+// ask sends an event to the state machine (core) that holds a transactional id, once the coordinator is ready, and
+// waits for the reply.
 func (c *Coordinator) ask(ctx context.Context, id string, make func(token) event) machine.Answer {
 	select {
 	case <-c.ready:
@@ -139,7 +140,7 @@ func (c *Coordinator) markUntilDone(ctx context.Context, m Marker, places []Plac
 	}
 }
 
-// do carries out a job.
+// do carries out the I/O that a core has requested, and returns the event that reports the result.
 func (c *Coordinator) do(ctx context.Context, j job) event {
 	switch {
 	case j.of == nil:

@@ -26,8 +26,8 @@ type core struct {
 	now    time.Time // never goes back
 	seq    uint64    // records emitted so far
 
-	restoring       int     // transactions from before the restart whose markers are still to be written
-	recoveryWaiters []token // requests that wait for restoring to reach 0
+	restoring       int     // the number of transactions from before the restart that still need markers
+	recoveryWaiters []token // requests that wait until the field restoring is 0
 
 	fx effects // effects of the current step
 }
@@ -55,10 +55,11 @@ type effects struct {
 	deadline time.Time
 }
 
-// A job is I/O on the partition logs: see [Coordinator.do]. It begins once the record numbered after is committed.
+// A job is I/O on the logs of a transaction's partitions: see [Coordinator.do]. It begins once the state log has
+// committed the record whose number is in the field after.
 type job struct {
 	id     string
-	of     *ending // nil for the markers of a commit from before the restart
+	of     *ending // the commit or abort; nil when rewriting the markers of an earlier commit
 	flush  []Partition
 	marker Marker
 	places []Place
@@ -70,7 +71,7 @@ type timerKind uint8
 const (
 	timerEnd    timerKind = iota // a transaction is open for too long
 	timerMark                    // markers are to be written again
-	timerExpiry                  // ids are swept
+	timerExpiry                  // it is time to delete expired ids
 )
 
 // A timerKey names a timer.
@@ -112,7 +113,9 @@ func (c *core) loaded(now time.Time) effects {
 		case PrepareCommit, PrepareAbort:
 			t.ending = &ending{commit: t.state == PrepareCommit, by: t.owner, restored: true}
 			c.restoring++
-			if !t.restoring { // otherwise its markers could end the previous transaction
+			// The markers of the previous commit must be rewritten first. Otherwise the new markers could end the
+			// previous transaction.
+			if !t.restoring {
 				c.mark(t)
 			}
 		case Ongoing:
@@ -193,8 +196,9 @@ func (c *core) expire() {
 	}
 }
 
-// emit emits the current state of t. A commit decision is synced to disk before any client learns of it. So is a new
-// owner, because otherwise the next producer could get the same epoch after a power failure.
+// emit emits a record with the current state of t. Two kinds of records are synced to disk before any client learns of
+// them. One is a commit decision. The other is a change of the owning producer, because after a power failure the next
+// producer could otherwise get the same epoch.
 func (c *core) emit(t *transaction) {
 	t.updated = c.now.UnixMilli()
 	c.seq++
@@ -205,8 +209,8 @@ func (c *core) emit(t *transaction) {
 	c.fx.records = append(c.fx.records, r)
 }
 
-// reply queues a reply that is sent once all records of t so far, including this step's, are committed. If t is nil, it
-// waits for the records of all ids.
+// reply queues a reply that is sent once all records of t so far, including this step's, are committed. If t is nil,
+// the reply waits for the records of all ids.
 func (c *core) reply(t *transaction, to token, body any) {
 	after := c.seq
 	if t != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A describeEvent asks for one id. Its reply is a kmsg.DescribeTransactionsResponseTransactionState.
+// A describeEvent asks for the state of one transactional id. Its reply is a
+// kmsg.DescribeTransactionsResponseTransactionState.
 type describeEvent struct {
 	token token
 	id    string
@@ -40,8 +41,8 @@ func (e describeEvent) apply(c *core) {
 	c.reply(t, e.token, d)
 }
 
-// A listEvent asks for the ids of the partition that match its filters. Its reply is a
-// []kmsg.ListTransactionsResponseTransactionState sorted by id.
+// A listEvent asks for the transactional ids in one partition of __transaction_state that match its filters. Its reply
+// is a []kmsg.ListTransactionsResponseTransactionState sorted by id.
 type listEvent struct {
 	token     token
 	states    []string // none: all
@@ -68,8 +69,8 @@ func (e listEvent) apply(c *core) {
 	c.reply(nil, e.token, list)
 }
 
-// An ownsEvent asks which of the transactions found in the logs belong to an open or ending transaction of this
-// partition. Its reply lists their indexes.
+// An ownsEvent lists the open transactions that were found in the logs of topics. It asks which of them this state
+// machine knows as open or ending. Its reply lists their indexes.
 type ownsEvent struct {
 	token token
 	found []Open

@@ -12,10 +12,10 @@
 //	                           +--------------------------------------------------------+
 //
 // A commit is atomic across a power failure. The transaction's data is synced to disk before the PrepareCommit record
-// is written, and that record is synced before any client learns of the commit. It holds the end offset of each
+// is written, and that record is synced before any client learns of the commit. The record holds the end offset of each
 // partition, so a lost marker can be written again without ending a later transaction by mistake. The markers
-// themselves are not synced: until the next commit has flushed them, the id's records list the partitions that hold
-// them.
+// themselves are not synced until the same id commits again. Until then, the id's state record lists the partitions
+// that hold these markers, so that a restart can write them again.
 //
 // At startup, an open transaction whose state record was lost is aborted, so no transaction stays open forever.
 //

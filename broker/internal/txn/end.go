@@ -15,9 +15,9 @@ type ending struct {
 	by      producer // the id and epoch in the markers
 	token   token    // the EndTxn request that asked for it, or 0
 	version int16    // version of that request
-	after   uint64   // number of the record that holds the decision
+	after   uint64   // sequence number of the state record that holds the decision
 
-	restored bool // it began before the restart
+	restored bool // the ending began before the broker's restart
 }
 
 // An endEvent is an EndTxn request. Its reply is a producerReply.
@@ -72,7 +72,7 @@ func (e *endEvent) outcome() State {
 	return CompleteAbort
 }
 
-// needID is the reply to an event that can't be applied without a new producer id.
+// needID is the reply to an event that needs a new producer id. The caller allocates one and sends the event again.
 type needID struct{}
 
 // end begins to commit or abort the transaction of t at a client's request.
@@ -104,8 +104,8 @@ func (c *core) end(t *transaction, e endEvent) {
 	c.fx.jobs = append(c.fx.jobs, job{id: t.id, of: t.ending, flush: flush})
 }
 
-// abort aborts the open transaction of t on the coordinator's initiative and fences its owner. With keep, the owner may
-// still continue by calling InitProducerId with its old epoch.
+// abort aborts the open transaction of t on the coordinator's initiative and fences its owner. If keep is set, the
+// owner may still continue by calling InitProducerId with its old epoch.
 func (c *core) abort(t *transaction, keep bool) {
 	t.ending = &ending{by: producer{t.owner.id, t.owner.epoch}}
 	if t.owner.epoch < math.MaxInt16 {
@@ -138,7 +138,7 @@ func (e flushedEvent) apply(c *core) {
 		c.release(t)
 		return
 	}
-	t.unsettled = nil // the flush covered the previous commit's markers
+	t.unsettled = nil // the sync has also covered the markers of the previous commit
 	c.prepare(t, e.ends[:len(t.partitions)])
 }
 
@@ -167,7 +167,7 @@ func (c *core) marker(by producer, commit bool) Marker {
 	return Marker{ProducerID: by.id, ProducerEpoch: by.epoch, CoordinatorEpoch: c.cfg.Epoch, Commit: commit}
 }
 
-// mark schedules the writing of the markers for when the decision is in the log.
+// mark schedules the writing of the markers, which starts once the decision is in the log.
 func (c *core) mark(t *transaction) {
 	e := t.ending
 	after := e.after
@@ -193,7 +193,8 @@ func (e markedEvent) apply(c *core) {
 		c.complete(t)
 		return
 	}
-	// The decision is final, so reply to the client. Its next request must wait for the markers.
+	// The markers could not be written, but the decision is final, so reply to the client. Its next request must wait
+	// for the markers.
 	c.replyAfter(e.of.after, e.of.token, producerReply{next: t.successor()})
 	e.of.token = 0
 	for _, ev := range t.waiting {
@@ -223,7 +224,7 @@ func (c *core) complete(t *transaction) {
 	}
 	t.owner, t.next = t.successor(), none
 	if e.after > 0 {
-		t.synced = t.owner // the Prepare record already implies this owner
+		t.synced = t.owner // no sync is needed, because the Prepare record implies this owner
 	}
 	clear(t.partitions)
 	t.ends = nil

@@ -13,14 +13,18 @@ import (
 	"github.com/millrace/millrace/broker/internal/machine"
 )
 
-// The record of an id is Kafka's TransactionLogValue, version 1. Extra state goes into these tagged fields, which Kafka
-// ignores:
+// The state record of a transactional id is Kafka's TransactionLogValue, version 1. Extra state goes into these tagged
+// fields, which Kafka ignores:
 const (
-	tagEnds      = 1000 // in PrepareCommit: the offset at which the log of each partition ended, int64 each
-	tagUnsettled = 1001 // the last commit, if its markers may not be on the disk: a value with producer, topics and tagEnds
-	tagBefore    = 1002 // producer id int64, epoch int16: the previous owner
+	// tagEnds is set in the state PrepareCommit. It holds the end offset of each partition, as an int64.
+	tagEnds = 1000
+	// tagUnsettled describes the last commit while its markers may not be on disk. It holds a nested value with the
+	// producer, the topics and tagEnds.
+	tagUnsettled = 1001
+	// tagBefore holds the previous owner: its producer id as an int64, and its epoch as an int16.
+	tagBefore = 1002
 
-	recordVersion = 1 // the newest understood, and the one written
+	recordVersion = 1 // the version that is written, and the newest that can be read
 )
 
 var errOtherPartitions = errors.New("offsets of other partitions")

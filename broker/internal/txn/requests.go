@@ -61,8 +61,8 @@ func (c *Coordinator) EndTxn(ctx context.Context, req *kmsg.EndTxnRequest) *kmsg
 	return resp
 }
 
-// askWithID sends an event that may need a new producer id. Most do not, so it allocates one only when the core replies
-// needID.
+// askWithID sends an event that may need a new producer id. Most events do not, so askWithID allocates an id only if
+// the state machine replies with needID, and then sends the event again.
 func (c *Coordinator) askWithID(ctx context.Context, id string, make func(t token, newID int64) event) producerReply {
 	newID := int64(0)
 	for {
@@ -81,7 +81,7 @@ func (c *Coordinator) askWithID(ctx context.Context, id string, make func(t toke
 	}
 }
 
-// Add adds partitions to a transaction or, with verify, checks that they are already part of it. version is the
+// Add adds partitions to a transaction or, if verify is set, checks that they are already part of it. version is the
 // client's transaction version. Add returns an error code per partition.
 func (c *Coordinator) Add(ctx context.Context, id string, producerID int64, epoch int16, partitions []Partition, version int16, verify bool) []int16 {
 	e := addEvent{id: id, by: producer{producerID, epoch}, partitions: partitions, version: version, verify: verify}

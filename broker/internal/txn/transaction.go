@@ -26,7 +26,7 @@ const (
 // stateNames are the names that DescribeTransactions reports.
 var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"}
 
-// otherStates are valid in a filter, although no id is ever in these states.
+// otherStates are state names that a ListTransactions filter may have, although no id is ever in these states.
 var otherStates = [...]string{"Dead", "PrepareEpochFence"}
 
 func (s State) String() string { return stateNames[s] }
@@ -52,7 +52,7 @@ var noProducer = producer{none, none}
 type transaction struct {
 	id       string
 	owner    producer // the producer that may use the id
-	previous producer // the previous owner if it may not know of the change yet, else noProducer
+	previous producer // the previous owner, if the client may not know of the change yet; else noProducer
 	synced   producer // the owner as last synced to disk
 	next     int64    // the producer id that takes over once the transaction has ended; -1 if unchanged
 	timeout  time.Duration
@@ -66,11 +66,11 @@ type transaction struct {
 	ends      []int64       // in PrepareCommit: the end offset of each partition, in sorted order
 	unsettled *markedCommit // the last commit, if its markers may not be on the disk yet
 
-	restoring bool // the markers of unsettled are being written again, after a restart
+	restoring bool // the markers of the last commit are being written again after a restart
 
 	ending  *ending   // the commit or abort in progress, or nil
-	waiting []request // requests that arrived meanwhile
-	lastSeq uint64    // number of the last record emitted for it
+	waiting []request // requests that wait until the markers are written
+	lastSeq uint64    // sequence number of the last state record emitted for this id
 }
 
 // A markedCommit is a commit whose markers have been appended to the logs.

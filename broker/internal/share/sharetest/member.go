@@ -14,7 +14,7 @@ import (
 type Member struct {
 	Group, ID, Topic string
 	TopicID          [16]byte
-	Epoch            int32 // in the group
+	Epoch            int32 // the member's epoch in the group
 	Session          int32 // the epoch of the next request in the share session
 }
 
@@ -23,8 +23,8 @@ func (m *Member) Heartbeat() *kmsg.ShareGroupHeartbeatRequest {
 	return &kmsg.ShareGroupHeartbeatRequest{GroupID: m.Group, MemberID: m.ID, MemberEpoch: m.Epoch, SubscribedTopicNames: []string{m.Topic}}
 }
 
-// Acknowledge returns a request for acks such as "0-4:a 5-7:arx". The letters are those of gap, accept, release,
-// reject (x) and renew (n).
+// Acknowledge returns a request for acks such as "0-4:a 5-7:arx". The letters stand for gap (g), accept (a), release
+// (r), reject (x) and renew (n).
 func (m *Member) Acknowledge(acks string) *kmsg.ShareAcknowledgeRequest {
 	var p kmsg.ShareAcknowledgeRequestTopicPartition
 	for field := range strings.FieldsSeq(acks) {
@@ -43,7 +43,8 @@ func (m *Member) Acknowledge(acks string) *kmsg.ShareAcknowledgeRequest {
 	}
 }
 
-// Fetch returns a request for a number of records that does not wait. It carries acks.
+// Fetch returns a request for the given number of records, with no wait time. It carries acks, in the format of
+// [Member.Acknowledge].
 func (m *Member) Fetch(records int32, acks string) *kmsg.ShareFetchRequest {
 	ack := m.Acknowledge(acks)
 	var p kmsg.ShareFetchRequestTopicPartition
