@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/acl"
 )
 
-// An Authorizer reports whether a client may perform an operation. Its decision is final, but it is not called for
-// super users or for connections made with [Broker.Dial]. It is called from many goroutines, for each resource of each
-// request, so it should not do I/O. A panic is logged and denies the operation.
+// An Authorizer reports whether a client may perform an operation. Its decision overrides the ACLs. It is not called
+// for super users or for connections made with [Broker.Dial]. It is called from many goroutines, for each resource of
+// each request, so it should not do I/O. A panic is logged and denies the operation.
 type Authorizer func(Access) bool
 
 // An Access is an operation that a client wants to perform on a resource. The resource need not exist.

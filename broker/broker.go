@@ -39,7 +39,7 @@ var ErrLocked = errors.New("data directory is in use by another broker")
 type Broker struct {
 	cfg        Config
 	log        *slog.Logger
-	lock       io.Closer   // of the data directory
+	lock       io.Closer   // the lock on the data directory
 	cluster    *membership // nil: a single broker
 	meta       *meta.Store
 	acls       *acls.Store
@@ -57,7 +57,7 @@ type Broker struct {
 	server     *server.Server
 	quotas     *quota.Manager
 	metrics    *brokerMetrics
-	registered prometheus.Collector // nil: none
+	registered prometheus.Collector // the collector that is registered with Config.Metrics, or nil
 
 	local     *vnet.Listener
 	listeners []openListener
@@ -101,7 +101,7 @@ func (b *Broker) newServer() *server.Server {
 	})
 }
 
-// open does the I/O of Open. The goroutines that it starts run until serving ends.
+// open does the I/O of Open. The goroutines that it starts run until the context named serving is canceled.
 func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if err := b.lockDir(); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if err := b.listen(ctx, serving); err != nil {
 		return err
 	}
-	b.topics.SetStatic(b.cfg.static()) // again, because the advertised address is known only after listen
+	b.topics.SetStatic(b.cfg.static()) // a second time: listen has only now set the advertised address
 	b.limitConnections(serving)
 	b.startTelemetry()
 	c := cleaner.New(b.topics, cleaner.Config{RetentionInterval: b.cfg.RetentionCheckInterval, Logger: b.log})
@@ -216,7 +216,8 @@ func (b *Broker) newHandler() *handler.Handler {
 	return handler.New(d)
 }
 
-// handle passes a request to the handler. The servers are created before the handler, but serve only after it exists.
+// handle passes a request to the handler. The servers call this method because they are created before the handler.
+// They receive no request until the handler exists.
 func (b *Broker) handle(ctx context.Context, c *server.Conn, frame []byte, out *server.Answer) error {
 	return b.handler.Handle(ctx, c, frame, out)
 }
@@ -227,7 +228,8 @@ func (b *Broker) topicsConfig() topics.Config {
 		FS: c.fs, Dir: c.Dir, Meta: b.meta, Logger: c.Logger, Metrics: b.metrics.topics, OnFlush: b.metrics.flushed,
 		Node: c.NodeID, Cluster: b.cluster != nil, DefaultReplicas: c.Cluster.Replicas, ReplicaLag: c.Cluster.ReplicaLag,
 		MaxPartitions: c.MaxPartitions, MaxOpenSegments: c.MaxOpenSegments, Flush: c.Flush.seglog(), SyncUnreplicated: c.Flush.Mode == FlushAuto,
-		MaxBatchBytes: c.RequestMaxBytes, // not max.message.bytes: after that is lowered, stored batches must stay readable
+		// The limit is not max.message.bytes, because stored batches must stay readable after that config is lowered.
+		MaxBatchBytes: c.RequestMaxBytes,
 		Static:        c.static(),
 	}
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// A membership holds the components that exist only in a cluster.
+// A membership holds the components that a broker has only as a member of a cluster.
 type membership struct {
 	*cluster.Member
 	replicas *replica.Manager // nil until the broker serves
@@ -31,7 +31,8 @@ type membership struct {
 	server *server.Server
 }
 
-// join registers the broker, initially fenced, and takes its node id and its metadata from the cluster.
+// join registers the broker with the cluster, and takes its node id and its metadata from there. The broker starts out
+// fenced: it cannot lead a partition or be an in-sync replica.
 func (b *Broker) join(ctx context.Context) error {
 	c := &b.cfg.Cluster
 	socket, err := b.cfg.ListenFunc("tcp", c.Listen)
@@ -59,8 +60,9 @@ func (b *Broker) join(ctx context.Context) error {
 	return b.awaitInitialBrokers(ctx, "start", func(*meta.Broker) bool { return true })
 }
 
-// awaitInitialBrokers blocks in a new cluster until enough brokers satisfy fits. Otherwise the first topics would get
-// too few replicas. It does not wait after a restart, or if the cluster has a user topic. to completes the log message.
+// awaitInitialBrokers blocks in a new cluster until the predicate named fits is true for enough brokers. Without this
+// wait, the first topics would get too few replicas. It does not wait after a restart, or if the cluster has a user
+// topic. The argument named to is a verb for the log message, such as "start".
 func (b *Broker) awaitInitialBrokers(ctx context.Context, to string, fits func(*meta.Broker) bool) error {
 	wanted := min(len(b.cfg.Cluster.Peers), b.cfg.Cluster.internalReplicas())
 	return b.cluster.AwaitLogged(ctx, "the other brokers of a new cluster to "+to, func(m *meta.Image) bool {
@@ -80,7 +82,7 @@ func (b *Broker) awaitInitialBrokers(ctx context.Context, to string, fits func(*
 }
 
 // serveCluster starts replication, and returns when the controller has unfenced the broker. The goroutines that it
-// starts run until serving ends.
+// starts run until the context named serving is canceled.
 func (b *Broker) serveCluster(ctx, serving context.Context) error {
 	c := b.cluster
 	b.watchMetadata()
@@ -120,7 +122,8 @@ func (b *Broker) startReplicas() {
 	b.metrics.collectors = append(append(b.metrics.collectors, c.replicas.Collectors()...), newClusterCollector(b))
 }
 
-// self returns this broker's registration, or a fenced one if it was removed.
+// self returns this broker's registration in the metadata. If the broker was removed from the cluster, the result is
+// marked as fenced.
 func (b *Broker) self(m *meta.Image) meta.Broker {
 	self, ok := m.BrokerWith(b.cluster.Self.Directory)
 	self.Fenced = self.Fenced || !ok
@@ -128,7 +131,7 @@ func (b *Broker) self(m *meta.Image) meta.Broker {
 }
 
 // watchMetadata applies the config changes and topic deletions that are made through any broker. On a single broker,
-// the request handlers do that directly.
+// the request handlers apply them directly.
 func (b *Broker) watchMetadata() {
 	var last *meta.Image
 	b.meta.Watch(func(m *meta.Image, records []meta.Record) {
@@ -155,8 +158,8 @@ func (b *Broker) watchMetadata() {
 	})
 }
 
-// handOver moves the leadership of this broker's partitions to other brokers, and waits until they know it. Without a
-// controller, it gives up after the session timeout.
+// handOver moves the leadership of this broker's partitions to other brokers, and waits until those brokers have
+// learned of the move. If no controller is available, handOver gives up after the session timeout.
 func (b *Broker) handOver() {
 	c := b.cluster
 	if c.replicas == nil || c.Isolated() || b.self(b.meta.Image()).Fenced {
@@ -184,7 +187,8 @@ func (b *Broker) handOver() {
 }
 
 // Failed returns a channel that is closed when a member of a cluster cannot continue, for example because it was
-// removed from the cluster, and at Close. [Broker.Health] returns the reason. For a single broker, Failed returns nil.
+// removed from the cluster. Close also closes the channel. [Broker.Health] returns the reason. For a single broker,
+// Failed returns nil.
 func (b *Broker) Failed() <-chan struct{} {
 	if b.cluster == nil {
 		return nil

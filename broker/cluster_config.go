@@ -23,8 +23,8 @@ type Cluster struct {
 	// All brokers of a new cluster must have the same list. A broker that joins later lists only a running broker and
 	// then itself. Default: none, which means a single broker.
 	Peers []string
-	// Addr is this broker's entry in Peers. Default: the only entry that is an address of this machine; if there are
-	// several, the one whose position in the list, counted from 1, is [Config.NodeID].
+	// Addr is this broker's entry in Peers. Default: the entry that is an address of this machine. If several entries
+	// are, [Config.NodeID] selects one by its position in Peers, counted from 1.
 	Addr string
 	// Listen is the address that the inter-broker listener binds to. Default: Addr.
 	Listen string
@@ -78,8 +78,8 @@ func withPeerPort(peer string) (string, error) {
 	return peer, nil
 }
 
-// OwnAddr returns [Cluster.Addr] as "host:port". If Addr is empty, it returns the default for a broker with the id
-// nodeID, which is 0 if the id is not set.
+// OwnAddr returns [Cluster.Addr] as "host:port". If Addr is empty, OwnAddr computes its default. nodeID is the broker's
+// id, or 0 if the id is not set.
 func (c *Cluster) OwnAddr(ctx context.Context, nodeID int32) (string, error) {
 	if c.Addr != "" {
 		return withPeerPort(c.Addr)
@@ -199,7 +199,7 @@ func likeDefaultReplicas(*Config, string) error {
 	return fmt.Errorf("%w: internal topics have three replicas, or default.replication.factor if that is more", ErrIgnoredProperty)
 }
 
-// staticCluster adds the configs that differ in a cluster.
+// staticCluster adds the configs that differ in a cluster to set, the result of [Config.static].
 func (c *Config) staticCluster(set map[string]string) {
 	if c.Cluster.enabled() {
 		set["default.replication.factor"] = strconv.Itoa(c.Cluster.Replicas)

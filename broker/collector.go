@@ -146,7 +146,7 @@ func (c *collector) node(ch chan<- prometheus.Metric) {
 	counter(ch, c.desc.flushFailures, m.flushFailures.Load())
 }
 
-// requests sends the metrics of the request keys that have been used.
+// requests sends the metrics of each request type that the broker has received at least once.
 func (c *collector) requests(ch chan<- prometheus.Metric) {
 	for key, r := range c.b.handler.RequestMetrics() {
 		if r.Count.Load() == 0 {
@@ -172,7 +172,8 @@ func (c *collector) traffic(ch chan<- prometheus.Metric) {
 	}
 }
 
-// logs sends the gauges of topics and partitions. Topics beyond the series limit are summed under one label.
+// logs sends the gauges of topics and partitions. The number of topics with their own series is limited, and the
+// remaining topics are summed under one label.
 func (c *collector) logs(ch chan<- prometheus.Metric) {
 	type sum struct{ partitions, bytes int64 }
 	var all, rest sum

@@ -86,7 +86,7 @@ func (b *Broker) shareLog(ctx context.Context) (machine.Log, int32, error) {
 	return b.stateLogs.Log(t), int32(len(t.Partitions())), nil
 }
 
-// startTransactions prepares the transaction coordinator, which runs until serving ends.
+// startTransactions prepares the transaction coordinator, which runs until the context named serving is canceled.
 func (b *Broker) startTransactions(ctx, serving context.Context) (err error) {
 	b.txns, err = statelog.OpenTransactions(ctx, serving, statelog.TransactionsConfig{
 		Store: b.stateLogs, Groups: b.groups, NewProducerID: b.ids.Next, Partitions: b.cfg.TransactionPartitions,
@@ -104,7 +104,9 @@ type groupTopics struct {
 }
 
 type topicsView struct {
-	version     uint64 // the registry's version, read before the topics, so that a stale view never looks current
+	// version is the version of the topic registry. It is read before the topics, so that a stale view never looks
+	// current.
+	version     uint64
 	permissions handler.PermissionsVersion
 	topics      *group.Topics
 }

@@ -35,8 +35,8 @@
 //     failure.
 //
 // Under every policy, a committed transaction survives a power failure as a whole: its records are on disk before its
-// commit, and the commit is on disk before the client is told. In a cluster, a second replica takes the place of that
-// fsync.
+// commit, and the commit is on disk before the client is told. In a cluster, a copy on a second replica takes the place
+// of these disk syncs.
 //
 // acks=0 guarantees nothing. Committed offsets and the state of groups follow the flush policy. Changes to topics,
 // users, ACLs and quotas, and reserved producer ids, are always durable when they are acknowledged. A broker in memory
@@ -56,9 +56,9 @@
 //
 // The resources that clients can make the broker hold are bounded: the bytes of all requests (RequestMemory), the size
 // of one request (RequestMaxBytes), the elements of a request's arrays, fetch sessions and their partitions,
-// connections, and partitions. A fetch response has at most FetchMaxBytes of records. They stay on disk until they are
-// sent, so the response takes at most 128 KiB of memory plus the descriptions of its partitions. A slow or stuck client
-// delays only itself, and for at most RequestTimeout.
+// connections, and partitions. A fetch response has at most FetchMaxBytes of records. The records stay on disk until
+// they are sent, so the response takes at most 128 KiB of memory plus the descriptions of its partitions. A slow or
+// stuck client delays no other client, and the broker waits for it for at most RequestTimeout.
 //
 // # Files
 //

@@ -15,7 +15,7 @@ import (
 )
 
 // maxLagSeries limits both the number of groups whose offsets a scrape reads and the number of (group, topic) series.
-// Above either limit, the scrape has no lags.
+// Above either limit, the scrape reports no consumer lag.
 const maxLagSeries = 2000
 
 // A groupTopic is a group and a topic for which it has committed offsets.

@@ -44,9 +44,9 @@ func (b *Broker) ListenAddr() string {
 type Endpoint struct {
 	Name          string // in upper case
 	Protocol      string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	Addr          string // the address listened on, with the actual port if the config said 0
+	Addr          string // the bound address, with the actual port if the config asked for port 0
 	Advertise     string
-	Authenticates bool // with SASL or client certificates
+	Authenticates bool // whether clients are identified by SASL or by certificates
 }
 
 // Endpoints returns the TCP listeners in this order: [Config.Listen], the listeners given to [Config.Set], then
@@ -89,8 +89,8 @@ type openListener struct {
 	socket net.Listener
 }
 
-// listen opens the listeners and determines their advertised addresses. The goroutines that it starts run until serving
-// ends.
+// listen opens the listeners and determines their advertised addresses. The goroutines that it starts run until the
+// context named serving is canceled.
 func (b *Broker) listen(ctx, serving context.Context) (err error) {
 	b.advertise = cmp.Or(b.cfg.Advertise, inProcessAddr)
 	for i := range b.cfg.Listeners {
@@ -133,7 +133,8 @@ func (b *Broker) openListener(ctx, serving context.Context, l *Listener) error {
 	return nil
 }
 
-// secure loads the certificates and keys of a listener, and reloads them on changes until serving ends.
+// secure loads the certificates and keys of a listener. It keeps reloading them when they change, until the context
+// named serving is canceled.
 func (b *Broker) secure(ctx, serving context.Context, l *Listener) (_ *server.Listener, err error) {
 	served, log := &server.Listener{Name: l.Name, Protocol: l.protocol()}, b.log.With("listener", l.Name)
 	if l.TLS != nil {
@@ -181,7 +182,8 @@ func isPublic(addr string) bool {
 	return !strings.EqualFold(host, "localhost") && !net.ParseIP(host).IsLoopback()
 }
 
-// prepareUsers stores the metadata that SASL logins need, including [Config.FirstUsers], if either is configured.
+// prepareUsers stores the metadata that SASL logins need, and creates [Config.FirstUsers]. It does nothing if no
+// listener has SASL and FirstUsers is empty.
 func (b *Broker) prepareUsers(ctx context.Context) error {
 	if len(b.cfg.FirstUsers) == 0 && !slices.ContainsFunc(b.cfg.Listeners, func(l Listener) bool { return l.SASL != nil }) {
 		return nil
@@ -203,8 +205,8 @@ func (b *Broker) prepareUsers(ctx context.Context) error {
 	return nil
 }
 
-// reachable turns the address of a listener on all interfaces into an address that clients can connect to. It uses the
-// host of peer, the inter-broker address, or 127.0.0.1 if peer is empty.
+// reachable turns the address of a listener on all interfaces into an address that clients can connect to. The new host
+// is taken from peer, which is this broker's inter-broker address. If peer is empty, the host is 127.0.0.1.
 func reachable(addr, peer string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

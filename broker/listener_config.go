@@ -16,8 +16,8 @@ import (
 
 // A Listener is a TCP address with its own security protocol. docs/guide/security.md has examples.
 //
-// A field of TLS or SASL with the zero value takes the value that [Config.Set] was given for the listener, if any,
-// before its default.
+// If a field of TLS or SASL has the zero value, it takes the value that [Config.Set] was given for this listener. If
+// Set was given none, the field takes its default.
 type Listener struct {
 	// Name identifies the listener. Names must be unique, ignoring case. Default: the listener's protocol, one of
 	// PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL.
@@ -129,8 +129,8 @@ func (l Listener) anonymous() bool {
 	return !l.authenticates() || l.SASL == nil && l.TLS.ClientCertOptional
 }
 
-// completeListeners replaces c.Listeners with all listeners, with their defaults filled in: the one for Listen, the
-// ones given to Set, and copies of the original elements.
+// completeListeners replaces c.Listeners with the full list of listeners, and fills in their defaults. The list has the
+// listener of [Config.Listen], the listeners given to [Config.Set], and copies of the original elements of c.Listeners.
 func (c *Config) completeListeners() error {
 	all, err := c.security.listeners(c.Listen, c.Advertise)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // securityProperties converts the listener, TLS and SASL configs given to [Config.Set] into [Listener] values.
 type securityProperties struct{ secconf.Properties }
 
-// setSecurity is [Config.Set] for listener, TLS and SASL configs. known is false for any other name.
+// setSecurity implements [Config.Set] for listener, TLS and SASL configs. The result known is false for any other name.
 func (c *Config) setSecurity(name, value string) (known bool, err error) {
 	c.security.Properties, err = c.security.With(name, value)
 	switch {
@@ -43,8 +43,8 @@ func setFailedLoginDelay(c *Config, v string) error {
 	return err
 }
 
-// listeners returns the listeners of the config "listeners". The one named PLAINTEXT comes first, and has the given
-// addresses.
+// listeners returns the listeners that the Kafka config "listeners" names. The listener named PLAINTEXT comes first,
+// and takes its addresses from the arguments listen and advertise.
 func (p securityProperties) listeners(listen, advertise string) (all []Listener, _ error) {
 	if listen != "" {
 		all = append(all, Listener{Name: plaintext, Addr: listen, Advertise: advertise})
@@ -82,7 +82,8 @@ func (p securityProperties) complete(l *Listener) error {
 	v := p.For(l.Name, "")
 	l.TLS = new(*l.TLS)
 	l.TLS.complete(v)
-	if l.SASL != nil { // as in Kafka, ssl.client.auth without a listener prefix applies only to listeners without SASL (KIP-684)
+	// As in Kafka, ssl.client.auth without a listener prefix applies only to listeners without SASL (KIP-684).
+	if l.SASL != nil {
 		return l.TLS.applyClientAuth(v, v.Own("ssl.client.auth"))
 	}
 	return l.TLS.applyClientAuth(v, v.Text("ssl.client.auth"))
@@ -122,7 +123,7 @@ func (s *SASL) complete(p securityProperties, listener string) {
 	s.Passwords = maps.Clone(s.Passwords)
 	jaas := p.For(listener, sasl.Plain).Text("sasl.jaas.config")
 	if set, _ := sasl.ParseJAAS(jaas); s.Passwords == nil && (len(set) > 0 || strings.Contains(jaas, ".PlainLoginModule")) {
-		s.Passwords = set // if it is empty, nobody logs in by PLAIN, as on Apache Kafka
+		s.Passwords = set // as in Kafka, an empty set lets nobody log in with PLAIN
 	}
 	s.OAuth.complete(p.For(listener, sasl.OAuthBearer))
 	names := s.Mechanisms
@@ -161,7 +162,7 @@ func (p securityProperties) lifetimes(l *Listener) map[string]time.Duration {
 	return all
 }
 
-// checkUsed rejects security configs that apply to no listener, because their author would believe the broker to be
+// checkUsed rejects security configs that apply to no listener, because whoever set them would believe the broker to be
 // more secure than it is.
 func (p securityProperties) checkUsed(all []Listener) error {
 	for _, name := range p.Listeners() {

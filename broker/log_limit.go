@@ -10,9 +10,11 @@ import (
 	"time"
 )
 
-// A logLimit is a log handler that rate-limits warnings and errors by message. Without it, a full disk that fails every
-// batch would also fill the disk that holds the log. The last record that passes in a period says that more will be
-// dropped, and the first record of a later period says how many were.
+// A logLimit is a log handler that rate-limits warnings and errors by message. Without it, a full data disk would cause
+// one error line for every batch, and those lines would fill the disk that holds the log file.
+//
+// Each message may be logged logBurst times per logPeriod. The last line that passes in a period announces that further
+// lines will be dropped. The first line of a later period reports how many were dropped.
 type logLimit struct {
 	next   slog.Handler
 	shared *logCounts

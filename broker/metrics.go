@@ -15,8 +15,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/metrics"
 )
 
-// Limits on the series of a scrape. Further topics share one set of counters, and above the partition limit logs are
-// reported only by topic. See docs/reference/metrics.md.
+// Limits on the number of Prometheus series in a scrape. Topics beyond maxTopicSeries share one set of counters. If
+// there are more partitions than maxPartitionSeries, the gauges of logs are reported per topic only. See
+// docs/reference/metrics.md.
 const (
 	maxTopicSeries     = 1000
 	maxPartitionSeries = 2000

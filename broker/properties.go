@@ -19,9 +19,9 @@ import (
 // ErrUnknownProperty means that the broker does not support a config with the given name.
 var ErrUnknownProperty = errors.New("unknown broker config")
 
-// Set sets a config by its name in Apache Kafka's server.properties. It sets either the field of c whose comment has
-// the name, or a config without a field, such as log.retention.ms, which DescribeConfigs then reports as a static
-// broker config. The configs of [Cluster] are accepted once its Peers are set.
+// Set sets a config by its name in Apache Kafka's server.properties. If the comment of a field of [Config] mentions the
+// name, Set sets that field. Some configs have no field, such as log.retention.ms. Set stores those separately, and
+// DescribeConfigs reports them as static broker configs. The configs of [Cluster] are accepted once its Peers are set.
 //
 // An unsupported name returns [ErrUnknownProperty]. If the name is a Kafka config that is safe to ignore, the error is
 // also [ErrIgnoredProperty]. An invalid value returns another error. After an error, c is unchanged.
@@ -57,8 +57,8 @@ func (c *Config) Set(name, value string) error {
 // A property parses a value and sets one field of c.
 type property func(c *Config, value string) error
 
-// properties returns the configs that set a field, and their variants in other units. It is not a variable because some
-// entries refer to [Config.Set], which would be an initialization cycle.
+// properties returns the configs that set a field, and their variants in other units. It is a function because some
+// entries refer to [Config.Set], so a variable would have an initialization cycle.
 func properties() map[string]property {
 	return map[string]property{
 		"log.dir":   setDir,
@@ -116,7 +116,8 @@ func properties() map[string]property {
 	}
 }
 
-// number parses a positive integer. It rejects 0, which would select the default.
+// number returns a property that parses a positive integer. The property rejects 0, because 0 in a field means the
+// default.
 func number[T int | int32 | int64](field func(*Config) *T) property {
 	return func(c *Config, v string) error {
 		n, err := strconv.ParseInt(v, 10, 64)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// static returns the settings of c by their broker config names in package conf. It is the inverse of [Config.Set]. An
-// empty value selects the option's default.
+// static returns the settings of c as a map from Kafka's broker config names to values, for package conf. It is the
+// inverse of [Config.Set]. An empty value means that the config has its default.
 func (c *Config) static() map[string]string {
 	set := map[string]string{
 		"auto.create.topics.enable":                 strconv.FormatBool(c.AutoCreateTopics),
@@ -54,7 +54,8 @@ func (c *Config) static() map[string]string {
 	}
 	c.staticListeners(set)
 	c.staticCluster(set)
-	set["share.coordinator.state.topic.num.partitions"] = "8" // few, because each is a log to open at startup
+	// Few partitions, because each is a log to open at startup.
+	set["share.coordinator.state.topic.num.partitions"] = "8"
 	switch c.Flush.Mode {
 	case FlushAuto, FlushOS:
 	case FlushBatch:

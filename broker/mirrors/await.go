@@ -15,11 +15,11 @@ import (
 
 const pollEvery = 200 * time.Millisecond
 
-// AwaitPromotion blocks until all the topics have become ordinary topics. Call it after [Set] has made them Draining or
-// Promoting. It fails if one of them becomes Stopped or Following instead. If ctx ends first, the promotion continues,
-// and the error says what it is waiting for.
+// AwaitPromotion blocks until all the topics have become ordinary topics. Call it after [Set] has put the topics into
+// the state Draining or Promoting. It fails if a topic turns out to be Stopped or Following. If ctx ends first, the
+// promotion continues, and the error says what it is waiting for.
 func AwaitPromotion(ctx context.Context, cl *kgo.Client, topics ...string) error {
-	const settled = 10 // polls after which all brokers know the new state
+	const settled = 10 // the number of polls after which all brokers are assumed to know the new state
 	var waits error
 	for poll := 0; len(topics) > 0; poll++ {
 		left, err := List(ctx, cl, topics...)

@@ -19,9 +19,9 @@ import (
 const (
 	StateConfig  = "mirror.state"  // a [State]
 	SourceConfig = "mirror.source" // the ids of the source's cluster and topic, with a slash between them
-	ReasonConfig = "mirror.reason" // why the broker has stopped the mirror
-	// StatusConfig is described only if a request names it. Its value is a JSON array with a [Partition] for each
-	// partition that the responding broker leads.
+	ReasonConfig = "mirror.reason" // why the broker has stopped copying the topic
+	// StatusConfig appears in a DescribeConfigs response only if the request names it. Its value is a JSON array with a
+	// [Partition] for each partition that the responding broker leads.
 	StatusConfig = "mirror.status"
 )
 

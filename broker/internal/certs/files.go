@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/charset"
 )
 
-// maxFileBytes is many times the size of a bundle of all public CAs.
+// maxFileBytes limits the size of a certificate or key file. It is many times the size of a bundle of all public CAs.
 const maxFileBytes = 8 << 20
 
 const pemBegin = "-----BEGIN "
@@ -58,8 +58,8 @@ type block struct {
 	der  []byte
 }
 
-// parsePEM returns the blocks whose kind ends in suffix. Unlike package pem it rejects a truncated block, and needs no
-// line breaks: a value in server.properties has none.
+// parsePEM returns the blocks whose kind ends in suffix. Unlike package pem it rejects a truncated block, and accepts
+// text without line breaks, because a value in server.properties has none.
 func parsePEM(text, suffix string) ([]block, error) {
 	var blocks []block
 	for _, part := range strings.Split(charset.Decode(text), pemBegin)[1:] {
@@ -113,7 +113,7 @@ func parseChain(data, password string) ([]*x509.Certificate, error) {
 
 func parseAuthorities(data, password string) (*x509.CertPool, error) {
 	all, err := pkcs12.DecodeTrustStore([]byte(data), password)
-	if err != nil { // PEM, or a key store that serves as the trust store too
+	if err != nil { // the data is PEM, or a key store that is also used as the trust store
 		if all, err = parseChain(data, password); err != nil {
 			return nil, err
 		}
@@ -151,14 +151,15 @@ func decryptKey(der []byte, password string) (key crypto.PrivateKey, err error) 
 		return nil, errors.New("it is encrypted, and no password is given (ssl.key.password)")
 	}
 	defer func() {
-		if recover() != nil { // package pkcs8 passes unchecked lengths to the cipher
+		if recover() != nil { // package pkcs8 passes unchecked lengths to the cipher, which may panic
 			err = errors.New("the encrypted key is damaged")
 		}
 	}()
 	return pkcs8.ParsePKCS8PrivateKey(der, []byte(password))
 }
 
-// pairOf returns the chain with the certificate of key first. ok is false if no certificate matches key.
+// pairOf combines a chain and a private key into a tls.Certificate, in which the certificate that matches the key comes
+// first. ok is false if no certificate matches.
 func pairOf(chain []*x509.Certificate, key crypto.PrivateKey) (pair tls.Certificate, ok bool) {
 	signer, ok := key.(crypto.Signer)
 	if !ok {

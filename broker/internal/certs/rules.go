@@ -37,7 +37,7 @@ func ParseRules(text string) (Rules, error) {
 		if strings.HasPrefix(text, "DEFAULT") {
 			m[1], m[2] = `(?s).*`, "$0"
 		}
-		_, alone := regexp.Compile(m[1]) // compiled alone too, or "a)|(b" would pass
+		_, alone := regexp.Compile(m[1]) // without this separate check, a pattern such as "a)|(b" would pass
 		pattern, err := regexp.Compile(`^(?:` + m[1] + `)$`)
 		if err = cmp.Or(alone, err); err != nil {
 			return nil, err

@@ -25,8 +25,8 @@ type Config struct {
 	CipherSuites               []uint16
 }
 
-// pollInterval is how often the files are checked. Their contents are compared, because a copy may keep the
-// modification time, and Kubernetes updates them by swapping a parent symlink.
+// pollInterval is how often the files are checked. The check compares contents, not modification times: a copied file
+// may keep its time, and Kubernetes updates files by swapping a parent symlink.
 const pollInterval = time.Second
 
 // A Store holds the current certificates. It is safe for concurrent use.
@@ -34,7 +34,7 @@ type Store struct {
 	cfg     Config
 	rules   Rules
 	log     *slog.Logger
-	first   contents // at Open
+	first   contents // the files as Open read them
 	current atomic.Pointer[tls.Config]
 }
 

@@ -22,12 +22,13 @@ import (
 
 // Config configures a cleaner. All fields are required.
 type Config struct {
-	RetentionInterval time.Duration // between two retention checks
+	RetentionInterval time.Duration // the time between two retention checks
 	Logger            *slog.Logger
 }
 
-// A Cleaner deletes and compacts old records according to their topics' configs. It runs on two goroutines:
-// [Cleaner.RunRetention], which is quick, and [Cleaner.Run], which compacts partitions, the dirtiest first.
+// A Cleaner deletes and compacts old records according to their topics' configs. It runs on two goroutines.
+// [Cleaner.RunRetention] deletes expired segments, which is quick. [Cleaner.Run] compacts partitions, starting with the
+// one that has the largest uncompacted share (the dirtiest).
 type Cleaner struct {
 	topics *topics.Registry
 	cfg    Config
@@ -95,7 +96,7 @@ func (c *Cleaner) retain(ctx context.Context, now time.Time) {
 	c.each(ctx, func(p *topics.Partition, t *conf.Topic) {
 		p.Log.ExpireProducers(now)
 		p.Log.Age()
-		if !t.Delete || t.Mirror != "" { // a mirror topic follows its source's deletions
+		if !t.Delete || t.Mirror != "" { // a copy of another cluster's topic deletes only when its source does
 			return
 		}
 		removed, err := p.Retain(t.Retention(), now)
@@ -121,9 +122,9 @@ func (c *Cleaner) sweep(ctx context.Context, now time.Time) {
 }
 
 // closeFiles syncs logs until the number of open segment files is within its limit. A file with unsynced bytes cannot
-// be closed, and under [seglog.FlushOS] that includes the active segment of every partition that was written to.
+// be closed, and under [seglog.FlushOS] the active segment of every partition that was written to has unsynced bytes.
 func (c *Cleaner) closeFiles(ctx context.Context) {
-	const atOnce = 64 // logs synced between two checks of the number
+	const atOnce = 64 // the number of logs to sync before the open files are counted again
 	handles, synced := c.topics.Handles, 0
 	open, limit := handles.Trim()
 	c.each(ctx, func(p *topics.Partition, _ *conf.Topic) {
@@ -231,7 +232,7 @@ func (c *Cleaner) failed(p *topics.Partition, err error) {
 	}
 }
 
-// logError logs err, unless the partition or the broker is closed, and reports whether it did.
+// logError logs err, unless the partition or the broker is closed. It reports whether it logged err.
 func (c *Cleaner) logError(what string, p *topics.Partition, err error) bool {
 	if errors.Is(err, seglog.ErrClosed) || errors.Is(err, context.Canceled) || p.Gone() != nil {
 		return false

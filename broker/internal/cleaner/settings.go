@@ -37,8 +37,8 @@ func (s settings) compactor(n int) *seglog.Cleaner {
 	}
 }
 
-// Configure applies the broker's configs. If the cleaner's settings have changed, running compactions stop and restart
-// after the pause: at the old rate they might take days.
+// Configure applies the broker's configs. If the cleaner's settings have changed, running compactions are stopped,
+// because at the old rate limit they might take days. They start again after the usual pause between compactions.
 func (c *Cleaner) Configure(d *conf.Defaults) {
 	s := settingsOf(d)
 	c.mu.Lock()

@@ -24,7 +24,7 @@ func newDescs() descs {
 	}
 }
 
-// label returns a bounded copy of a client's text.
+// label turns a text from a client into a label value: valid UTF-8 of limited length.
 func label(s string) string { return validText(fmt.Sprintf("%.256s", s)) }
 
 // Describe implements [prometheus.Collector].

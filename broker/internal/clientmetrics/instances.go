@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Limits of all clients together.
+// Limits on the number of client instances that are kept, and on the total size of their metrics.
 const (
 	maxInstances = 16384
 	maxBytes     = 32 << 20
@@ -27,14 +27,15 @@ type instance struct {
 	instanceKey
 	clientID string
 	expires  time.Time
-	report   report // replaced, never changed
+	report   report // the client's latest metrics; replaced as a whole, never modified
 	pace
 }
 
-// A pace enforces the push interval of a client's plan.
+// A pace enforces the push interval of a client's [plan], which is the union of the subscriptions that match the
+// client.
 type pace struct {
 	planID        int32
-	askAt, pushAt time.Time // earliest allowed times
+	askAt, pushAt time.Time // the earliest times for the next subscription request and the next push
 	hasTerminated bool
 }
 
@@ -56,7 +57,7 @@ func (p *pace) push(now time.Time, o plan, req *kmsg.PushTelemetryRequest) *kerr
 		return kerr.ThrottlingQuotaExceeded
 	}
 	p.askAt, p.pushAt, p.hasTerminated = now, now.Add(o.interval), req.Terminating
-	switch { // after these errors the client asks again at once
+	switch { // after these errors the client may ask for its subscription again at once
 	case req.SubscriptionID != o.id:
 		return kerr.UnknownSubscriptionID
 	case req.CompressionType < 0 || req.CompressionType > codecs[0]:

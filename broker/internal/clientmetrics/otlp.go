@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Field numbers of OpenTelemetry's metrics.proto and common.proto, one message per line.
+// Field numbers from OpenTelemetry's metrics.proto and common.proto. Each line has the fields of one protobuf message.
 const (
 	dataResourceMetrics                        = 1
 	resourceField, scopeMetricsField           = 1, 2
@@ -25,7 +25,7 @@ const (
 	anyString, anyBool, anyInt, anyDouble      = 1, 2, 3, 4
 )
 
-const cumulative = 2 // of the enum AggregationTemporality
+const cumulative = 2 // a value of OpenTelemetry's enum AggregationTemporality
 
 // A parser reads OpenTelemetry's MetricsData. It is hand-written because generated code would slow the startup of every
 // program that links the broker, and would allocate for a whole push before any limit applies.
@@ -35,7 +35,8 @@ type parser struct {
 	err   error
 }
 
-// parse returns the wanted values in data. The report keeps no byte of data.
+// parse decodes data, and returns the values of the metrics for which the predicate named wants is true. The report
+// does not alias data.
 func parse(data []byte, wants func(metric string) bool) (report, error) {
 	p := &parser{report: newReport(), wants: wants}
 	for resource := range p.fields(data, dataResourceMetrics) {
@@ -116,7 +117,8 @@ func (p *parser) fields(msg []byte, ids ...protowire.Number) iter.Seq[field] {
 	}
 }
 
-// last returns the last field with one of the ids, since the last one wins in protobuf, or the zero field.
+// last returns the last field that has one of the ids, or the zero field if there is none. In protobuf, the last
+// occurrence of a field wins.
 func (p *parser) last(msg []byte, ids ...protowire.Number) (last field) {
 	for f := range p.fields(msg, ids...) {
 		last = f

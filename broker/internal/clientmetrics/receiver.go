@@ -44,11 +44,11 @@ func NewReceiver(maxPushBytes int) *Receiver {
 // Subscribe replaces all subscriptions. Clients learn of them at their next request.
 func (r *Receiver) Subscribe(all []Subscription) { r.subscriptions.Store(&all) }
 
-// HasSubscriptions reports whether there is any.
+// HasSubscriptions reports whether at least one subscription exists.
 func (r *Receiver) HasSubscriptions() bool { return len(*r.subscriptions.Load()) > 0 }
 
-// Ask returns the metrics that a client must push. It requests cumulative sums, which map to Prometheus counters and
-// stay correct when a push is lost.
+// Ask returns the metrics that a client must push. The response asks for cumulative sums, which map to Prometheus
+// counters and stay correct when a push is lost.
 func (r *Receiver) Ask(now time.Time, c Client, req *kmsg.GetTelemetrySubscriptionsRequest) *kmsg.GetTelemetrySubscriptionsResponse {
 	resp := req.ResponseKind().(*kmsg.GetTelemetrySubscriptionsResponse)
 	id := req.ClientInstanceID
@@ -91,7 +91,7 @@ func (r *Receiver) Push(now time.Time, c Client, req *kmsg.PushTelemetryRequest)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	in := r.instances.touch(now, &c, o) // again: it may have been evicted meanwhile
+	in := r.instances.touch(now, &c, o) // look it up again: it may have been evicted meanwhile
 	if req.Terminating {
 		in.expires = now.Add(minRetention)
 	}

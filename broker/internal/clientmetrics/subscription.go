@@ -52,14 +52,15 @@ func ParsePattern(text string) (p Pattern, ok bool) {
 
 // A Subscription selects clients and the metrics that they must push.
 type Subscription struct {
-	Metrics  []string // prefixes of names; "*": all
+	Metrics  []string // prefixes of metric names; "*" selects all metrics
 	Interval time.Duration
-	Match    []Pattern // a client must match all
+	Match    []Pattern // a client must match all of these patterns
 }
 
 const (
 	allMetrics = "*"
-	// longestInterval is also how often a client without a subscription asks again.
+	// longestInterval is the upper limit of a client's push interval. A client without a subscription asks for one
+	// again at this interval.
 	longestInterval = 5 * time.Minute
 )
 

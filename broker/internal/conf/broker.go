@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// Text, Int, Float and Duration return the effective value of a broker option, whose name must be in the table. They
-// search and parse on each call, so a hot path should cache the result until the configs change.
+// values is the reader behind Text, Int, Float and Duration. These methods return the effective value of a broker
+// option, whose name must be in the table of options. They search and parse on each call, so a hot path should cache
+// the result until the configs change.
 
 func (d *Defaults) values() *values {
 	return &values{Layers{Defaults: d}, kmsg.ConfigResourceTypeBroker}
@@ -40,7 +41,8 @@ func (d *Defaults) Cordoned() bool {
 
 func (d *Defaults) isDataDir(dir string) bool { return dir == "*" || dir == d.Text("log.dirs") }
 
-// maxSet limits the number of configs set on a broker. Listener prefixes would otherwise allow unlimited names.
+// maxSet limits the number of configs set on a broker. Without it, clients could set any number of configs by varying
+// the listener name in a prefix.
 const maxSet = 1000
 
 // Check returns an error if configs of the broker contradict each other.

@@ -14,8 +14,8 @@ import (
 // maxValueBytes is the longest string that all versions of the protocol can describe.
 const maxValueBytes = math.MaxInt16
 
-// Check returns an error if value is not valid for the option. name is the name that the client used for it. The error
-// is an [ErrInvalid], unless Kafka uses another code for the case.
+// Check returns an error if value is not valid for the option. The argument name is the name that the client used for
+// the option. The error is an [ErrInvalid], unless Kafka uses another code for the case.
 func (o *Option) Check(name, value string) error {
 	if len(value) > maxValueBytes {
 		return refusal.New(ErrInvalid, "The value of %s is longer than %d bytes.", name, maxValueBytes)

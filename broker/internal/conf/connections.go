@@ -51,7 +51,7 @@ const (
 	maxListenerName = 255
 )
 
-// findOnListener returns the option with a name of [OnListener], or nil.
+// findOnListener is the inverse of [OnListener]: it returns the option that a listener-prefixed name refers to, or nil.
 func findOnListener(name string) *Option {
 	listener, _, _ := strings.Cut(strings.TrimPrefix(name, listenerPrefix), ".")
 	for o := range Options(kmsg.ConfigResourceTypeBroker) {

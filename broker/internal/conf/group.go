@@ -23,13 +23,13 @@ const (
 	heartbeatInterval = "consumer.heartbeat.interval.ms"
 )
 
-// ForGroup returns the effective configs of a group whose overrides are set.
+// ForGroup returns the effective configs of a group. The argument set holds the group's own overrides.
 func (d *Defaults) ForGroup(set map[string]string) Group {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	return Group{SessionTimeout: v.duration(sessionTimeout), HeartbeatInterval: v.duration(heartbeatInterval)}
 }
 
-// CheckGroup returns an [ErrInvalid] if the broker does not allow the group overrides in set.
+// CheckGroup returns an [ErrInvalid] if the broker does not allow a group to have the given overrides.
 func (d *Defaults) CheckGroup(set map[string]string) error {
 	g, broker := d.ForGroup(set), &values{Layers{Defaults: d}, kmsg.ConfigResourceTypeBroker}
 	for _, b := range []struct {

@@ -31,7 +31,7 @@ type Defaults struct {
 type Layers struct {
 	Topic        map[string]string // set on one topic
 	Group        map[string]string // set on one group
-	Subscription map[string]string // set on one subscription
+	Subscription map[string]string // set on one client metrics subscription
 	*Defaults
 }
 
@@ -134,7 +134,7 @@ func (v *values) duration(name string) time.Duration {
 	return time.Duration(min(v.number(name), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
-// With returns a copy of set in which name has the given value. A nil value removes name.
+// With returns a copy of the given configs in which name has the given value. A nil value removes name.
 func With(set map[string]string, name string, value *string) map[string]string {
 	set = maps.Clone(set)
 	if set == nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
-// mirrorOptions are set on mirror topics, and on no others.
+// mirrorOptions are the configs of mirror topics, which are copies of another cluster's topics. No other topic has
+// them.
 var mirrorOptions = []Option{
 	{
 		Topic: mirrors.StateConfig, Type: typeStr, Unlisted: true,
@@ -23,7 +24,7 @@ var mirrorOptions = []Option{
 	{Topic: mirrors.ReasonConfig, Type: typeStr, Unlisted: true, Doc: "Why the broker has stopped a mirror topic. The broker sets it."},
 }
 
-// OfMirror reports whether only mirror topics have a config.
+// OfMirror reports whether the named config exists only on mirror topics.
 func OfMirror(name string) bool { return strings.HasPrefix(name, "mirror.") }
 
 // clusterLocal reports whether a topic config concerns the brokers and disks of one cluster. A mirror topic keeps its
@@ -37,10 +38,11 @@ func clusterLocal(name string) bool {
 	return false
 }
 
-// Mirrored returns the configs to set on a mirror topic, given its current configs old and the description of its
-// source. A value that the source inherits from its brokers is also set if this broker's default differs, so that after
-// a promotion retention does not delete records that the source would have kept. Values that this broker rejects are
-// omitted.
+// Mirrored returns the configs to set on a mirror topic. old holds its current configs, and source describes the
+// configs of the topic that it copies. Values that this broker rejects are omitted.
+//
+// A value that the source topic only inherits from its brokers is set too, if this broker's default differs. Otherwise,
+// once the mirror is promoted to an ordinary topic, retention could delete records that the source would have kept.
 func (d *Defaults) Mirrored(old map[string]string, source []kmsg.DescribeConfigsResponseResourceConfig) map[string]string {
 	set := make(map[string]string)
 	for name, value := range old {

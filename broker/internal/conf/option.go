@@ -20,7 +20,7 @@ var ErrInvalid = errors.New("invalid config")
 // rejected, so that no client believes it has set a key that the broker ignores.
 type Option struct {
 	Topic        string // its name on a topic; "" if only the broker has it
-	Broker       string // its name on the broker, whose value is the default of topics and groups
+	Broker       string // its name on the broker; the broker's value is the default for topics and groups
 	Group        string // its name on a group; "" if groups have none
 	Subscription string // its name on a client metrics subscription
 	Type         kmsg.ConfigType
@@ -29,11 +29,11 @@ type Option struct {
 	Doc          string
 
 	Inert       bool // it has no effect on this broker; Doc gives the reason
-	Unlisted    bool // it is described only while it is set
+	Unlisted    bool // DescribeConfigs lists it only while it is set
 	perListener bool // a listener may have a value of its own, under listener.name.NAME.
 
-	// elsewhere is a default that Kafka defines under another name, such as log.retention.hours. It is listed after the
-	// values that are set. The broker option itself is then described as null.
+	// elsewhere is a default that Kafka defines under another name, such as log.retention.hours. DescribeConfigs lists
+	// it as a synonym after the values that are set, and reports null as the default of the broker option itself.
 	elsewhere Setting
 	none      bool // it has no default: the broker's Config gives the value
 
@@ -42,7 +42,7 @@ type Option struct {
 	rule     func(name, value string) error // if set, it replaces the checks of min, max and allowed
 }
 
-// NameOn returns the name of the option on a kind of resource, "" if that has no such option.
+// NameOn returns the name of the option on a kind of resource, or "" if such resources lack the option.
 func (o *Option) NameOn(kind kmsg.ConfigResourceType) string {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:

@@ -23,10 +23,11 @@ type Share struct {
 
 	LockDuration  time.Duration
 	DeliveryLimit int16
-	MaxLocks      int64 // records in flight per partition
+	MaxLocks      int64 // the maximum number of records in flight per partition
 	Renew         bool
-	Committed     bool          // share.isolation.level is read_committed
-	Rewind        time.Duration // share.auto.offset.reset: how long before now the group begins, or Latest or Earliest
+	Committed     bool // share.isolation.level is read_committed
+	// Rewind is share.auto.offset.reset. It is Latest, Earliest, or how far back in time the group starts reading.
+	Rewind time.Duration
 
 	DeadLetterTopic string // "" if there is none
 	CopyRecords     bool   // copy keys and values into dead letters
@@ -38,7 +39,7 @@ const (
 	Earliest time.Duration = -2
 )
 
-// ForShare returns the effective configs of a share group whose overrides are set.
+// ForShare returns the effective configs of a share group. The argument set holds the group's own overrides.
 func (d *Defaults) ForShare(set map[string]string) *Share {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	rewind, _ := parseRewind(v.string("share.auto.offset.reset"))
@@ -57,7 +58,7 @@ func (d *Defaults) ForShare(set map[string]string) *Share {
 	}
 }
 
-// CheckShare returns an [ErrInvalid] if the broker does not allow the share group overrides in set.
+// CheckShare returns an [ErrInvalid] if the broker does not allow a share group to have the given overrides.
 func (d *Defaults) CheckShare(set map[string]string) error {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	for _, name := range []string{"delivery.count.limit", "heartbeat.interval.ms", "partition.max.record.locks", "record.lock.duration.ms", "session.timeout.ms"} {

@@ -19,14 +19,14 @@ type Streams struct {
 	InitialDelay       time.Duration
 	AssignmentInterval time.Duration
 	TaskOffsetInterval time.Duration
-	MaxSize            int      // members
-	Standbys           int      // per stateful task
-	Warmups            int      // per group
-	AcceptableLag      int64    // records
+	MaxSize            int      // the maximum number of members
+	Standbys           int      // standby tasks per stateful task
+	Warmups            int      // warm-up tasks per group
+	AcceptableLag      int64    // the lag, in records, up to which a task counts as caught up
 	Tags               []string // the client tags by which standby tasks are placed
 }
 
-// ForStreams returns the effective configs of a streams group whose overrides are set.
+// ForStreams returns the effective configs of a streams group. The argument set holds the group's own overrides.
 func (d *Defaults) ForStreams(set map[string]string) Streams {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	return Streams{
@@ -43,8 +43,8 @@ func (d *Defaults) ForStreams(set map[string]string) Streams {
 	}
 }
 
-// CheckStreams returns an [ErrInvalid] if the broker does not allow the streams group overrides in set. The bounds
-// apply to the group's own values, not to the broker's defaults.
+// CheckStreams returns an [ErrInvalid] if the broker does not allow a streams group to have the given overrides. The
+// bounds apply to the group's own values, not to the broker's defaults.
 func (d *Defaults) CheckStreams(set map[string]string) error {
 	v := &values{Layers{Group: set, Defaults: d}, kmsg.ConfigResourceTypeGroupConfig}
 	bound := func(name string) int64 { return d.Int("group.streams." + name) }

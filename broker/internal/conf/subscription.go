@@ -32,7 +32,7 @@ var subscriptionOptions = []Option{
 	},
 }
 
-// ForSubscription returns the subscription that the configs in set define.
+// ForSubscription converts the configs of a client metrics subscription to a [clientmetrics.Subscription].
 func ForSubscription(set map[string]string) clientmetrics.Subscription {
 	v := &values{Layers{Subscription: set, Defaults: &Defaults{}}, kmsg.ConfigResourceTypeClientMetrics}
 	s := clientmetrics.Subscription{Metrics: Elements(v.string("metrics")), Interval: v.duration("interval.ms")}

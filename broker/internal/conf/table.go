@@ -22,8 +22,8 @@ const (
 	maxInt32 = math.MaxInt32
 )
 
-// options has all configuration keys that the broker knows. Bounds and defaults are Kafka's unless the text
-// says otherwise.
+// options has all configuration keys that the broker knows. Bounds and defaults are Kafka's unless an option's Doc says
+// otherwise.
 var options = slices.Concat(
 	basicOptions,
 	tuningOptions,

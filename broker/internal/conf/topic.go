@@ -62,7 +62,7 @@ func (d *Defaults) valuesOfTopic(set map[string]string) *values {
 	return &values{Layers{Topic: set, Defaults: d}, kmsg.ConfigResourceTypeTopic}
 }
 
-// ForTopic returns the effective configs of a topic whose overrides are set.
+// ForTopic returns the effective configs of a topic. The argument set holds the topic's own overrides.
 func (d *Defaults) ForTopic(set map[string]string) *Topic {
 	v := d.valuesOfTopic(set)
 	policy := Elements(v.string("cleanup.policy"))
@@ -104,8 +104,8 @@ func (d *Defaults) ForTopic(set map[string]string) *Topic {
 	return t
 }
 
-// CheckTopic returns an [ErrInvalid] if the effective configs of a topic with the overrides in set contradict each
-// other.
+// CheckTopic returns an [ErrInvalid] if a topic's effective configs would contradict each other, with the given
+// overrides.
 func (d *Defaults) CheckTopic(set map[string]string) error {
 	v := d.valuesOfTopic(set)
 	if least, most := v.number("min.compaction.lag.ms"), v.number("max.compaction.lag.ms"); least > most {
@@ -114,7 +114,7 @@ func (d *Defaults) CheckTopic(set map[string]string) error {
 	return nil
 }
 
-// packing returns how batches are stored.
+// packing returns how stored batches are compressed.
 func (v *values) packing() seglog.Packing {
 	switch v.string("compression.type") {
 	case "uncompressed":

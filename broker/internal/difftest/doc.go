@@ -3,8 +3,8 @@
 // Package difftest has only tests. They send the same requests, valid and invalid, for every advertised API key and
 // version, to the bundled broker and to a real Apache Kafka 4.4.0, and compare the responses field by field.
 //
-// A case is a script that runs on both nodes, each with its own topics and groups. General rules filter out meaningless
-// differences (flatten_test.go, compare):
+// A test case is a script that runs against both brokers, which are called nodes here. Each case has its own topics and
+// groups. The function compare in flatten_test.go filters out meaningless differences by these rules:
 //
 //   - Values that vary between runs are replaced by symbols: ids of topics, members, producers and sessions, ports, and
 //     wall-clock times. Error texts are compared word for word, with the exceptions in texts_test.go.

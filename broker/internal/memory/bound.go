@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// A Bound is a memory budget.
+// A Bound is a memory budget. Each request holds a [Charge] against it.
 //
-// When the budget is used up, connections wait. Half-read frames must then arrive at a minimum speed, or their
-// connections are closed (see [HurryUp]). To keep half-read frames that fill the budget from deadlocking, one charge at
-// a time may exceed the limit until its request is done.
+// When the budget is used up, connections wait. Requests that are only partly read must then keep arriving at a minimum
+// speed, or their connections are closed (see [HurryUp]). Partly read requests could fill the whole budget and wait for
+// each other forever. To prevent this deadlock, one charge at a time may exceed the limit until its request is done.
 type Bound struct {
 	mu        sync.Mutex
 	used      int64
 	limit     int64
-	overdraft *Charge                   // may exceed the limit
+	overdraft *Charge                   // the one charge that may exceed the limit
 	waiters   map[*Charge]chan struct{} // each channel is closed when memory is freed
-	reading   map[*Charge]func()        // charges that wait for their client; the func shortens that wait to HurryUp
+	reading   map[*Charge]func()        // charges that wait for their client, each with a func that shortens the wait
 }
 
-// HurryUp is how long a chunk of a frame may take to arrive while other connections wait for memory.
+// HurryUp is how long the next chunk of a request may take to arrive while other connections wait for memory.
 const HurryUp = time.Second
 
 // NewBound returns a bound of limit bytes.
@@ -100,8 +100,8 @@ func (c *Charge) giveUp() {
 	delete(c.mem.waiters, c)
 }
 
-// Waits records that the request is waiting for its client, and reports whether other requests are already waiting for
-// memory. If one starts waiting later, hurry is called.
+// Waits records that the request is waiting for its client. It reports whether other requests are already waiting for
+// memory. If another request starts to wait for memory later, the function hurry is called.
 func (c *Charge) Waits(hurry func()) (pressed bool) {
 	c.mem.mu.Lock()
 	defer c.mem.mu.Unlock()
@@ -112,7 +112,7 @@ func (c *Charge) Waits(hurry func()) (pressed bool) {
 	return false
 }
 
-// Came ends the wait that Waits recorded.
+// Came records that the request has stopped waiting for its client. It undoes [Charge.Waits].
 func (c *Charge) Came() {
 	c.mem.mu.Lock()
 	defer c.mem.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// Buffers for frames below [LongFrame] are pooled. Frames of up to shortBytes have their own pool, so that a parked
-// fetch, which holds its frame, does not pin a large buffer left by a produce request.
+// Buffers for request frames below [LongFrame] are pooled. Frames of up to shortBytes have their own pool. A fetch
+// holds its frame while it waits for records, and must not tie up a large buffer that a produce request has left.
 const shortBytes = 2 << 10
 
 var (

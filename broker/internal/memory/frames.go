@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// LongFrame is the size from which a frame gets its buffer from [Frames]. A produce frame can be several megabytes.
-// Allocating a new buffer for it costs more than all other work on it, because the operating system reclaims the memory
-// and faults it back in page by page.
+// LongFrame is the size from which a frame (an encoded request) gets its buffer from [Frames]. A produce frame can be
+// several megabytes. Allocating a new buffer for such a frame costs more than all other work on the request, because
+// the operating system reclaims the memory and faults it back in page by page.
 const LongFrame = 64 << 10
 
 // poolDivisor sizes the pool of long-frame buffers: it may use 1/poolDivisor of the request memory limit, on top of
@@ -22,14 +22,14 @@ const poolDivisor = 16
 // Frames is a bounded pool of buffers for long frames. Unlike with a sync.Pool, the garbage collector never reclaims
 // its buffers. It is safe for concurrent use.
 //
-// A buffer for a whole frame is lent before the frame has arrived. These buffers and the free ones total at most limit
-// bytes. Clients that announce long frames and never send them can therefore hold at most limit bytes beyond their
-// charges.
+// The pool lends a buffer for a whole frame as soon as the frame's length is known, although a request is charged only
+// for the bytes that have arrived (see [Requests]). So the pool's limit covers both its free buffers and the buffers of
+// incomplete frames. Clients that announce long frames and never send them can tie up no more than this limit.
 type Frames struct {
 	limit int
 
 	mu   sync.Mutex
-	used int      // guarded by mu: capacity of the free buffers, and of lent ones whose frames have not arrived
+	used int      // guarded by mu: total capacity of the free buffers and the buffers of incomplete frames
 	free [][]byte // guarded by mu: least recently used first
 }
 
@@ -59,8 +59,8 @@ func (p *Frames) Lend(n int) []byte {
 }
 
 // fitLocked returns the index of the smallest free buffer that holds n bytes, or -1. It skips buffers above 2n bytes,
-// so that a frame does not hold many times its charge. Among equal buffers it picks the most recently used, which may
-// still be in the CPU cache.
+// so that a frame does not hold far more memory than it is charged for. Among equal buffers it picks the most recently
+// used, which may still be in the CPU cache.
 func (p *Frames) fitLocked(n int) int {
 	best := -1
 	for i, b := range p.free {
@@ -71,8 +71,8 @@ func (p *Frames) fitLocked(n int) int {
 	return best
 }
 
-// makeRoomLocked drops free buffers until n more bytes are within the limit, and
-// drops none if that would not help.
+// makeRoomLocked drops free buffers until n more bytes fit within the limit. It drops none if the bytes would not fit
+// even then.
 func (p *Frames) makeRoomLocked(n int) bool {
 	over, drop := p.used+n-p.limit, 0
 	for over > 0 && drop < len(p.free) {
@@ -89,8 +89,8 @@ func (p *Frames) makeRoomLocked(n int) bool {
 	return true
 }
 
-// Arrived stops counting the lent buffer b against the pool, because the charge of its frame now covers it or the
-// client has given up.
+// Arrived stops counting the lent buffer b against the pool's limit. Either the frame is complete, and the request's
+// memory charge now covers b, or the client has given up.
 func (p *Frames) Arrived(b []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -4,10 +4,10 @@ package memory
 
 import "context"
 
-// Requests limits the bytes of all requests that are being read or handled. A frame is charged as its bytes arrive,
-// never by its announced length, so a client that sends little can hold little. The first bytes of each frame (its
-// head) are charged to a separate budget. Short requests such as heartbeats and fetches therefore proceed even while
-// long frames wait for memory.
+// Requests limits the bytes of all requests that are being read or handled. A frame (an encoded request) is charged as
+// its bytes arrive, never by its announced length, so a client that sends little can hold little. The first bytes of
+// each frame (its head) are charged to one budget, and the rest (its tail) to another. Short requests such as
+// heartbeats and fetches therefore proceed even while long frames wait for memory.
 type Requests struct{ heads, tails *Bound }
 
 // headBytes is how many bytes of a frame are charged to the budget for heads.
@@ -30,8 +30,9 @@ func (b *Requests) Charge() *FrameCharge {
 	return &FrameCharge{b.heads.Charge(), b.tails.Charge()}
 }
 
-// Add charges n more bytes to a frame that already holds has bytes, blocking until they are available. A frame may hold
-// head memory while it waits for tail memory, but never the reverse, so the two budgets cannot deadlock.
+// Add charges n more bytes to a frame, blocking until they are available. The argument has is the number of bytes that
+// are already charged. A frame may hold head memory while it waits for tail memory, but never the reverse, so the two
+// budgets cannot deadlock.
 func (c *FrameCharge) Add(ctx context.Context, has, n int) error {
 	if has+n <= headBytes {
 		return c.head.Add(ctx, int64(n))
@@ -39,14 +40,14 @@ func (c *FrameCharge) Add(ctx context.Context, has, n int) error {
 	return c.tail.Add(ctx, int64(n))
 }
 
-// Waits records that the request is waiting for its client, and reports whether other requests are already waiting for
-// memory. If one starts waiting later, hurry is called.
+// Waits records that the request is waiting for its client. It reports whether other requests are already waiting for
+// memory. If another request starts to wait for memory later, the function hurry is called.
 func (c *FrameCharge) Waits(hurry func()) (pressed bool) {
 	pressed = c.head.Waits(hurry)
 	return c.tail.Waits(hurry) || pressed
 }
 
-// Came ends the wait that Waits recorded.
+// Came records that the request has stopped waiting for its client. It undoes [FrameCharge.Waits].
 func (c *FrameCharge) Came() {
 	c.head.Came()
 	c.tail.Came()

@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// bounds are the upper bounds of a histogram's buckets, each at most three times the previous one. They range from an
-// append to the page cache to a parked JoinGroup.
+// bounds are the upper bounds of a histogram's buckets, each at most three times the previous one. The shortest suits a
+// write to the page cache, and the longest a JoinGroup that waits for a rebalance.
 var bounds = [...]time.Duration{
 	50 * time.Microsecond, 100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond, 10 * time.Millisecond,

@@ -13,9 +13,9 @@ type Stage int
 // The stages of a request, in order. Wait is the part of the handler's time spent waiting for data, an fsync, replicas
 // or a group.
 const (
-	Queue  Stage = iota // from the arrival of the length prefix: reading, and waiting for memory and earlier requests
+	Queue  Stage = iota // from the first bytes on: reading, and waiting for memory and earlier requests
 	Handle              // in the handler, without Wait
-	Wait                // parked
+	Wait                // in the handler, but waiting
 	Write               // sending the response
 	Total               // the sum of all stages
 	stages
@@ -44,13 +44,14 @@ type Timing struct {
 	bytes                 int
 }
 
-// Arrive starts timing a fully received request of the given size, whose first bytes arrived at the time at.
+// Arrive starts timing a fully received request of the given size. The argument at is when its first bytes arrived.
 func (t *Timing) Arrive(at time.Time, bytes int) { *t = Timing{arrived: at, bytes: bytes} }
 
 // Begin records that the handler starts, and which counters the request goes to.
 func (t *Timing) Begin(of *Request) { t.of, t.began = of, time.Now() }
 
-// Waited adds the time since since to the handler's waiting time. Use it as defer t.Waited(time.Now()).
+// Waited adds the time that has passed since its argument to the handler's waiting time. Use it as defer
+// t.Waited(time.Now()).
 func (t *Timing) Waited(since time.Time) { t.waited += time.Since(since) }
 
 // Parked returns the total waiting time recorded by Waited.

@@ -69,8 +69,8 @@ func (t *Topics) Limit(n int) {
 	t.limit = n
 }
 
-// Add returns the counters of a new topic. A topic keeps them for its lifetime, because a counter that moved from one
-// label to another would run backwards.
+// Add returns the counters of a new topic. A topic keeps them for its lifetime, even if they are the shared ones,
+// because a Prometheus counter must not lose counts to another label.
 func (t *Topics) Add(name string) *Topic {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,8 +89,8 @@ func (t *Topics) Forget(c *Topic) {
 	delete(t.all, c)
 }
 
-// All returns the counters by name, the shared ones last and only if they have
-// counted something.
+// All returns the counters, sorted by topic name. The shared counters come last, and only if they have counted
+// something.
 func (t *Topics) All() []*Topic {
 	t.mu.Lock()
 	all := make([]*Topic, 0, len(t.all)+1)

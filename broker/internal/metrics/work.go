@@ -35,21 +35,21 @@ func (w *Work) Now() time.Time {
 	return time.Now()
 }
 
-// Waited records that the handler has been waiting from since until now.
+// Waited records that the handler has been waiting from the given time until now.
 func (w *Work) Waited(since time.Time) {
 	if w != nil {
 		w.waited.Add(int64(time.Since(since)))
 	}
 }
 
-// Helped records that another goroutine has worked on the request from since until now.
+// Helped records that another goroutine has worked on the request from the given time until now.
 func (w *Work) Helped(since time.Time) {
 	if w != nil {
 		w.elsewhere.Add(int64(time.Since(since)))
 	}
 }
 
-// Of returns the working time of a handler whose elapsed time is took.
+// Of returns the working time of a request, given its handler's elapsed time.
 func (w *Work) Of(took time.Duration) time.Duration {
 	return max(took-time.Duration(w.waited.Load()), 0) + time.Duration(w.elsewhere.Load())
 }

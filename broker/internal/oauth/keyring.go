@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	fetchPause   = 5 * time.Second // minimum time between fetches, whatever clients send; below their timeouts
+	fetchPause   = 5 * time.Second // minimum time between two fetches; shorter than the clients' timeouts
 	fetchTimeout = 10 * time.Second
 	retryAfter   = 30 * time.Second
 	maxKeysBytes = 4 << 20
@@ -36,7 +36,7 @@ type keyring struct {
 	from   *url.URL
 	client http.Client
 	log    *slog.Logger
-	asked  chan struct{} // capacity 1, so concurrent requests share a fetch
+	asked  chan struct{} // requests a fetch; has capacity 1, so concurrent requests share one
 
 	mu      sync.Mutex
 	keys    []jose.JSONWebKey
@@ -137,7 +137,7 @@ func (r *keyring) fetch(ctx context.Context) ([]jose.JSONWebKey, error) {
 	req.Close = true // no idle connection outlives the broker
 	resp, err := r.client.Do(req)
 	if err != nil {
-		return nil, errors.Unwrap(err) // a *url.Error, which quotes the whole URL
+		return nil, errors.Unwrap(err) // drop the *url.Error, which quotes the whole URL with any secrets
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
@@ -146,7 +146,8 @@ func (r *keyring) fetch(ctx context.Context) ([]jose.JSONWebKey, error) {
 	return parseKeys(resp.Body)
 }
 
-// parseKeys skips keys that it can't use: providers publish keys of other types and for encryption too.
+// parseKeys reads a JWKS document. It skips keys that it cannot use, because providers also publish encryption keys and
+// keys of other types.
 func parseKeys(from io.Reader) ([]jose.JSONWebKey, error) {
 	var set struct{ Keys []json.RawMessage }
 	text := charset.NewReader(io.LimitReader(from, maxKeysBytes))
@@ -170,7 +171,8 @@ func parseKey(raw []byte) (k jose.JSONWebKey, ok bool) {
 	if json.Unmarshal(raw, &fields) != nil {
 		return k, false
 	}
-	// Certificates and their thumbprints are not needed, and package jose rejects the key if one is malformed.
+	// Remove certificates and their thumbprints. They are not needed, and package jose rejects the key if one is
+	// malformed.
 	for _, name := range []string{"x5c", "x5t", "x5t#S256", "x5u"} {
 		delete(fields, name)
 	}

@@ -73,7 +73,7 @@ func (v *Verifier) Verify(ctx context.Context, now time.Time, token string) (use
 	if err != nil || parsed.UnsafeClaimsWithoutVerification(&claims, &all) != nil {
 		return "", until, errors.New("the token is not a well-formed JWT")
 	}
-	// The claims come first, so that a token of another provider causes no fetch.
+	// Check the claims before the signature, so that a token of another provider causes no fetch of keys.
 	if err := v.checkClaims(&claims, now); err != nil {
 		return "", until, err
 	}
@@ -115,7 +115,7 @@ func (v *Verifier) checkSignature(ctx context.Context, token *jwt.JSONWebToken) 
 	if slices.ContainsFunc(keys, signed) {
 		return nil
 	}
-	fetched := v.keys.ask() // for a known id too: some providers give a new key the old id
+	fetched := v.keys.ask() // even if the key id is known: some providers give a new key the old id
 	if slices.ContainsFunc(keys, named) {
 		return fmt.Errorf("the token's signature or algorithm does not match the key %.100q", id)
 	}

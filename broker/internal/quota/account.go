@@ -35,8 +35,8 @@ func (a *account) wakeAll() {
 type claim struct {
 	kind   kind
 	tokens int
-	// The request gives up maxWait after from, or maxWait after the end of its connection's throttle time if that is
-	// later.
+	// The claim times out maxWait after the later of two times: the field from, and the end of the connection's
+	// throttle time.
 	from     time.Time
 	maxWait  time.Duration
 	maxAhead int // give up at once if this many requests are queued; 0 means no limit

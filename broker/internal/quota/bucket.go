@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// A bucket is a token bucket that may go into debt. It stores its balance as the time needed to earn the tokens at its
-// rate. A full bucket is equivalent to a new one.
+// A bucket is a token bucket that may go into debt. It stores no token count, but the time at which its balance is
+// zero. If that time is in the future, the bucket is in debt. A full bucket is equivalent to a new one.
 type bucket struct {
 	rate    float64       // tokens per second
-	burst   time.Duration // it saves up at most this much time's worth of tokens
+	burst   time.Duration // the capacity, as the time that it takes to earn the tokens
 	zeroAt  time.Time     // the time at which the balance is zero
 	deposit time.Duration // see prepay
 }
@@ -42,16 +42,17 @@ func (b *bucket) take(now time.Time, n float64) {
 // refund undoes take.
 func (b *bucket) refund(n float64) { b.zeroAt = b.zeroAt.Add(-b.cost(n)) }
 
-// prepay is called after take. A client that pays after each request stays ahead of its quota by up to one request,
-// which shows in a one-minute average if requests are larger than the burst. So such a client pays the excess in
-// advance, once until the bucket is full again.
+// prepay charges a deposit after take has taken n tokens. A client pays only after each request, so it stays ahead of
+// its quota by up to one request. If requests are larger than the burst, this lead is visible even in a one-minute
+// average. prepay cancels the lead by charging the excess over the burst in advance. The deposit is charged only once
+// until the bucket is full again.
 func (b *bucket) prepay(n float64) {
 	if more := min(b.cost(n)-b.burst, maxDeposit) - b.deposit; more > 0 {
 		b.zeroAt, b.deposit = b.zeroAt.Add(more), b.deposit+more
 	}
 }
 
-// forgive caps the debt at most.
+// forgive reduces the debt so that repaying it takes no longer than the given duration.
 func (b *bucket) forgive(now time.Time, most time.Duration) {
 	if b.debt(now) > most {
 		b.zeroAt = now.Add(most)

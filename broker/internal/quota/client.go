@@ -14,27 +14,28 @@ import (
 	"github.com/millrace/millrace/broker/internal/wire"
 )
 
-// maxName is the maximum length of a name in an entity, in bytes. Longer client ids are truncated.
+// maxName is the maximum length in bytes of a user name or client id in a quota. Longer client ids are truncated.
 const maxName = 1024
 
 // How long a request may wait beyond the throttle time that was last sent on its connection.
 const (
-	// produceMaxWait is below the clients' request timeouts. Otherwise an overloaded account would spend its tokens on
-	// requests that clients have already abandoned and resent.
+	// produceMaxWait is below the clients' request timeouts. Otherwise an overloaded quota would be spent on requests
+	// that clients have already abandoned and resent.
 	produceMaxWait = 15 * time.Second
 	// noAcksMaxWait applies to acks=0, where the client neither waits nor resends the records.
 	noAcksMaxWait = 10 * time.Minute
-	// mutationMaxWait applies to request versions that cannot be rejected. They are served once it has passed.
+	// mutationMaxWait applies to requests that create or delete partitions, in versions that have no error code for an
+	// exceeded quota. Such a request is served anyway after this time.
 	mutationMaxWait = 5 * time.Second
 )
 
-// maxNoAcksQueue is how many requests may wait for an account before a request with acks=0 is rejected. Each waiting
-// request keeps its connection even if the client has closed it, and so counts against max.connections.
+// maxNoAcksQueue is how many requests may wait for one quota before a further request with acks=0 is rejected. Each
+// waiting request keeps its connection even if the client has closed it, and so counts against max.connections.
 const maxNoAcksQueue = 1000
 
 // A Conn is the quota state of one connection. The zero value is ready for use.
 type Conn struct {
-	throttledUntil [kinds]time.Time // when the throttle time sent for each kind ends
+	throttledUntil [kinds]time.Time // for each kind of quota, when the last throttle time sent ends
 	admitted       time.Time        // when its last request was admitted; only Admit uses it
 }
 
@@ -57,17 +58,18 @@ func (m *Manager) Client(conn *Conn, principal, clientID string) Client {
 	return Client{m, conn, identity{user: user, clientID: clientID}}
 }
 
-// Peek is how many bytes after a request's client id [Client.Admit] needs.
+// Peek is the number of bytes after a request's client id that [Client.Admit] needs to see.
 const Peek = 4
 
-// Admit blocks until a request of size bytes may be read, and charges it if it is a produce request. rest holds the
-// bytes after the header. After an error the caller must close the connection, because an error response could reorder
-// a producer's batches.
+// Admit blocks until a request of the given size may be read, and charges its bytes if it is a produce request. The
+// argument rest holds the first bytes after the header. After an error the caller must close the connection, because an
+// error response could reorder a producer's batches.
 func (c *Client) Admit(ctx context.Context, h wire.Header, rest []byte, size int) error {
 	if c.conn.admitted.IsZero() {
 		c.conn.admitted = time.Now()
 	}
-	// Each connection gets one request per window, as in Kafka, so that members stay in their groups.
+	// As in Kafka, each connection may send one request per quota window even over its quota, so that heartbeats keep
+	// members in their groups.
 	c.await(ctx, claim{kind: requestTime, from: c.conn.admitted.Add(c.m.cfg.Load().Window)})
 	now := time.Now()
 	c.conn.admitted = now

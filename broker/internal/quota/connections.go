@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// Connect charges a new connection to its address, and returns how long it waits before it is served. If that
-// would be longer than a window, ok is false and nothing is charged: the caller closes the connection.
+// Connect charges a new connection to the quota of its address, and returns how long the connection must wait before it
+// is served. If the wait would be longer than [Config.Window], ok is false and nothing is charged. The caller then
+// closes the connection.
 func (m *Manager) Connect(addr netip.Addr) (wait time.Duration, ok bool) {
 	window := m.cfg.Load().Window
 	wait = m.with(connected, identity{ip: addr.String()}, func(a *account, now time.Time) time.Duration {
@@ -22,7 +23,7 @@ func (m *Manager) Connect(addr netip.Addr) (wait time.Duration, ok bool) {
 	return wait, wait <= window
 }
 
-// Accept charges a new connection to the broker, and returns how long its listener pauses.
+// Accept charges a new connection to the broker-wide quota, and returns how long the listener must pause.
 func (m *Manager) Accept() time.Duration {
 	cfg := m.cfg.Load()
 	if cfg.ConnectionRate == 0 {

@@ -54,7 +54,8 @@ func newFilter(components []kmsg.DescribeClientQuotasRequestComponent) (filter, 
 	return f, nil
 }
 
-// matches reports whether e has all parts of the filter and, if strict, no other.
+// matches reports whether the entity e has all parts that the filter names. If strict is set, e must have no other
+// part.
 func (f filter) matches(e meta.Entity, strict bool) bool {
 	for i, p := range partsOf(&e) {
 		ok := matchOf(*p) != absent

@@ -16,7 +16,7 @@ import (
 type Config struct {
 	Window         time.Duration // the longest delay imposed by a request time quota or a per-address connection quota
 	Burst          time.Duration // how long unused quota accumulates
-	MutationBurst  time.Duration // the same for topic changes
+	MutationBurst  time.Duration // how long unused quota for topic changes accumulates
 	ConnectionRate float64       // connections per second, over all clients; 0: no limit
 }
 
@@ -26,7 +26,8 @@ const (
 	sweepInterval = 5 * time.Second
 )
 
-// A Manager holds the accounts of one broker. It is safe for concurrent use.
+// A Manager holds the accounts of one broker. An account is the token bucket of the clients that share a quota. A
+// Manager is safe for concurrent use.
 type Manager struct {
 	cfg       atomic.Pointer[Config]
 	rules     atomic.Pointer[rules]  // stored under mu
@@ -77,8 +78,8 @@ func (m *Manager) rate(k kind, client identity) float64 {
 	return rate
 }
 
-// with calls fn under the lock if the client has a quota of kind k. fn returns the client's throttle time, which with
-// records in the metrics and returns.
+// with calls fn with the client's account, under the lock, if the client has a quota of kind k. fn returns the client's
+// throttle time. That time is recorded in the metrics and returned.
 func (m *Manager) with(k kind, client identity, fn func(a *account, now time.Time) time.Duration) (d time.Duration) {
 	if m.rate(k, client) == 0 {
 		return 0

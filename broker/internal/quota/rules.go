@@ -16,7 +16,7 @@ const (
 	produced       kind = iota // bytes
 	fetched                    // bytes
 	requestTime                // hundredths of a second, so that the rate is a percentage
-	mutated                    // partitions
+	mutated                    // partitions created or deleted
 	connected                  // connections of one address
 	allConnections             // a config of the broker, not the quota of an entity
 	kinds
@@ -27,11 +27,12 @@ var kindNames = [kinds]string{
 	"connection_creation_rate", "max.connection.creation.rate",
 }
 
-// An identity names a client, or the clients that share an account. In the latter case, the fields in which these
-// clients may differ are empty.
+// An identity names either one client or the clients that share an account (a token bucket). For an account, the fields
+// in which its clients may differ are empty.
 type identity struct{ user, clientID, ip string }
 
-// A match is how an entity specifies one of its parts.
+// A match is how a quota's entity specifies one of its parts (user, client id or address): not at all, by name, or as
+// the default.
 type match uint8
 
 const (
@@ -51,7 +52,7 @@ func matchOf(p meta.EntityPart) match {
 	}
 }
 
-// A level is the shape of an entity.
+// A level is the combination of parts that an entity specifies, such as a named user with the default client id.
 type level struct{ user, clientID, ip match }
 
 // levels is in Kafka's order of precedence: the first level with a quota for a client applies.
@@ -68,7 +69,7 @@ var levels = [...]level{
 	{ip: byDefault},
 }
 
-// without returns w with the fields cleared for which the level has match m.
+// without returns a copy of w in which each field is cleared if the level specifies that part as m.
 func (l level) without(m match, w identity) identity {
 	if l.user == m {
 		w.user = ""
@@ -98,7 +99,7 @@ func (id accountID) rule() accountID {
 // rules holds all quotas, indexed for lookup by client. It is immutable.
 type rules struct {
 	rates    map[accountID]float64 // per second
-	used     [kinds][]level        // in the order of levels
+	used     [kinds][]level        // the levels that have a quota of each kind, in order of precedence
 	requests bool                  // some quota applies to requests
 }
 

@@ -19,7 +19,8 @@ const (
 	logInterval = time.Minute // per series
 )
 
-// throttled counts and logs the accounts that are throttled.
+// throttled counts and logs the throttling of each account, which is the token bucket of the clients that share a
+// quota.
 type throttled struct {
 	log *slog.Logger
 

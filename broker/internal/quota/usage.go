@@ -17,16 +17,19 @@ import (
 )
 
 const (
-	// networkTime is a flat charge per request for reading and sending, where work cannot be told apart from waiting.
+	// networkTime is a flat charge per request for reading and sending. That time cannot be measured, because work and
+	// waiting are mixed in it.
 	networkTime = 20 * time.Microsecond
-	// maxWorkDebt bounds the debt of a client that is over its quota even with one request per window.
+	// maxWorkDebt limits the debt under a request time quota. A connection may always send one request per window, so
+	// without a limit the debt could grow forever.
 	maxWorkDebt = 10 * time.Second
 
 	// fetchShare is the fraction of one second's quota that a single response may use.
 	fetchShare = 0.5
 	// fetchMaxWait is how long a fetch may wait in the queue, before jitter is added.
 	fetchMaxWait = 2 * time.Second
-	// maxFetchThrottle is short because some clients send no heartbeats while they are throttled.
+	// maxFetchThrottle limits the throttle time of a fetch. It is short because some clients send no heartbeats while
+	// they are throttled.
 	maxFetchThrottle = time.Second
 )
 
@@ -88,8 +91,8 @@ func (u *Usage) Mutate(partitions int) (err error) {
 	return err
 }
 
-// Throttle charges the handler's work and sets the throttle time of resp, which may be nil. parked is the waiting time
-// that the handler recorded itself.
+// Throttle charges the handler's work and sets the throttle time of resp, which may be nil. The argument parked is the
+// time that the handler has recorded as waiting, which is not charged.
 func (u *Usage) Throttle(resp kmsg.Response, parked time.Duration) {
 	if u == nil {
 		return
@@ -104,7 +107,7 @@ func (u *Usage) Throttle(resp kmsg.Response, parked time.Duration) {
 		d = max(d, u.throttleTime(produced, maxThrottle))
 	case u.key == kmsg.Fetch || u.key == kmsg.ShareFetch:
 		d = max(d, u.throttleTime(fetched, maxFetchThrottle))
-	case u.key == kmsg.Metadata && u.rejected: // the connection also serves topics that exist
+	case u.key == kmsg.Metadata && u.rejected: // keep it short: the connection also serves existing topics
 		d = max(d, u.throttleTime(mutated, window))
 	case u.rejected || permissive(u.key, u.version):
 		d = max(d, u.throttleTime(mutated, maxThrottle))
@@ -130,7 +133,8 @@ func (u *Usage) chargeWork(d time.Duration) {
 	})
 }
 
-// throttleTime returns the throttle time for one kind, capped at most, and records it on the connection.
+// throttleTime returns the throttle time for one kind of quota, and records it on the connection. The argument most is
+// its upper limit.
 func (u *Usage) throttleTime(k kind, most time.Duration) time.Duration {
 	return u.client.m.with(k, u.client.identity, func(a *account, now time.Time) time.Duration {
 		d := min(a.backlog(now), most)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package refusal creates errors whose text is sent to a client verbatim. Scripts and libraries match Apache Kafka's
-// wording, such as "already exists", so these texts are part of the protocol and do not follow Go's style. The
-// differential test compares them.
+// wording, such as "already exists", so these texts are part of the protocol and do not follow Go's style. Package
+// difftest compares them with Kafka's.
 package refusal
 
 import (

@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fill sets the fields of req whose names it knows, and gives lists of structs one element.
+// fill fills in req by reflection. It sets the fields that have well-known names, such as Topic, and gives each list of
+// structs one element.
 func (n Names) fill(req kmsg.Request) {
 	values := map[string]any{
 		"Topic": n.Topic, "TopicNames": n.Topic, "SubscribedTopicNames": n.Topic, "TopicID": n.TopicID,
@@ -25,7 +26,7 @@ func (n Names) fill(req kmsg.Request) {
 	fillStruct(reflect.ValueOf(req).Elem(), values)
 }
 
-// staysEmpty are the lists that a usual request does not have.
+// staysEmpty names the list fields that fill leaves empty, because a typical request has none of their elements.
 var staysEmpty = []string{
 	"Configs", "ReplicaAssignment", "Assignment", "ForgottenTopics", "ForgottenTopicsData", "Upsertions", "ClientTags", "TaskOffsets", "TaskEndOffsets",
 }
@@ -45,7 +46,7 @@ func fillStruct(v reflect.Value, values map[string]any) {
 	}
 }
 
-// element gives a slice or a pointer one element, and returns it. Other values are their own element.
+// element gives a slice or a pointer one element, and returns it. Any other value is returned unchanged.
 func element(f reflect.Value) reflect.Value {
 	switch f.Kind() {
 	case reflect.Slice:

@@ -74,7 +74,7 @@ func add[R kmsg.Request](s *sampler, label string, from int16, change func(R)) {
 	}
 }
 
-// also adds the usual sample and another one.
+// also is like add, but first adds the unchanged "usual" sample if there is no sample yet.
 func also[R kmsg.Request](s *sampler, label string, from int16, change func(R)) {
 	if s.all == nil {
 		add(s, "usual", 0, func(R) {})

@@ -15,7 +15,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/users"
 )
 
-// scram is the exchange of RFC 5802. An unknown user fails where a wrong password does, at the proof.
+// scram is the exchange of RFC 5802. An unknown user fails at the proof, like a wrong password, so a client cannot tell
+// the two apart.
 //
 //	client: n,,n=USER,r=CLIENTNONCE
 //	server: r=NONCE,s=SALT,i=ITERATIONS
@@ -27,7 +28,7 @@ type scram struct {
 
 	header, user       string
 	clientNonce, nonce string
-	messages           string // so far, as the proof covers them
+	messages           string // the messages so far, which the proof covers
 }
 
 func (s *scram) next(_ context.Context, _ time.Time, message string) (step, error) {
@@ -61,7 +62,7 @@ func (s *scram) final(message string) (step, error) {
 	signed, encoded, ok := strings.Cut(message, ",p=")
 	proof, err := base64.StdEncoding.DecodeString(encoded)
 	header, rest := cutAttribute(signed, "c=")
-	// Some clients send "n,," here although they have named an authorization id.
+	// "biws" is "n,," in base64. Some clients send it here even if they have named an authorization id.
 	if !ok || err != nil || header != "biws" && header != base64.StdEncoding.EncodeToString([]byte(s.header)) {
 		return step{}, errMalformed
 	}
@@ -69,7 +70,7 @@ func (s *scram) final(message string) (step, error) {
 	if nonce, _ := cutAttribute(rest, "r="); nonce != s.nonce && nonce != s.clientNonce+s.nonce {
 		return step{}, errors.New("the nonce does not belong to this exchange")
 	}
-	c, known := s.mechanism.Lookup(s.image(), s.user) // again: the user may have been deleted
+	c, known := s.mechanism.Lookup(s.image(), s.user) // look it up again: the user may have been deleted
 	signature, right := s.mechanism.Verify(c, s.messages+","+signed, proof)
 	if !known || !right {
 		return step{}, wrongLogin(s.user, known)

@@ -42,11 +42,11 @@ func CheckMechanisms(names []string) error {
 // Config configures SASL for one listener.
 type Config struct {
 	Mechanisms []string
-	Lifetimes  map[string]time.Duration // of sessions, by mechanism; 0: no limit
-	Passwords  map[string]string        // of PLAIN, by user; nil: the stored users
+	Lifetimes  map[string]time.Duration // session lifetimes by mechanism; 0 means no limit
+	Passwords  map[string]string        // passwords for PLAIN by user; if nil, the stored users apply
 	Image      func() *meta.Image       // provides the stored users
 
-	// VerifyToken returns the user of a token of OAUTHBEARER, and the end of the user's session.
+	// VerifyToken checks an OAUTHBEARER token. It returns the token's user, and the end of the user's session.
 	VerifyToken func(ctx context.Context, now time.Time, token string) (string, time.Time, error)
 }
 
@@ -68,8 +68,8 @@ type exchange func(ctx context.Context, now time.Time, message string) (step, er
 // rejection after its next message.
 type step struct {
 	reply string
-	user  string    // empty until the client has proved it
-	until time.Time // when the proof expires; zero: never
+	user  string    // empty until the client has proved its identity
+	until time.Time // when the authentication expires; zero means never
 }
 
 func (s *Server) exchange(mechanism string) exchange {

@@ -21,7 +21,7 @@ type Observer interface {
 	Failed(ctx context.Context, cause error)
 }
 
-// maxLifetime keeps a lifetime in the range of clients that count it in nanoseconds.
+// maxLifetime caps a session's lifetime, so that it does not overflow in clients that count it in nanoseconds.
 const maxLifetime = 10 * 365 * 24 * time.Hour
 
 // A Session is the SASL state of one connection. A nil session stands for a listener without SASL, and rejects
@@ -37,7 +37,7 @@ type Session struct {
 	mechanism string
 	exchange  exchange // nil: none is in progress
 	raw       bool     // messages arrive without a Kafka request header
-	verdict   string   // the reply that has announced a rejection
+	verdict   string   // the text of the rejection, once the client is to be rejected
 	over      bool
 
 	user  string
@@ -56,7 +56,8 @@ func (s *Session) Expired(now time.Time) bool { return !s.until.IsZero() && now.
 // Over reports whether the connection must be closed after the current response.
 func (s *Session) Over() bool { return s != nil && s.over }
 
-// Raw reports whether the next frame is a message for [Session.Next], as after version 0 of the handshake.
+// Raw reports whether the next frame is a bare SASL message without a Kafka header, to be passed to [Session.Next].
+// Clients send such frames after version 0 of SaslHandshake.
 func (s *Session) Raw() bool { return s.exchange != nil && s.raw }
 
 // Allows reports whether the client may send a request. During a re-authentication the old session stays valid.

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/sasl"
 )
 
-// A check rejects an invalid value. The value is not empty.
+// A check returns an error if the value of a config is invalid. The value is not empty, except for "listeners".
 type check func(value string) error
 
 var protocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
@@ -52,7 +52,8 @@ func tlsCheck(name string) check {
 		return gives(nil)
 	case "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.truststore.certificates":
 		return checkPEM
-	case "ssl.keystore.type", "ssl.truststore.type": // the file's content decides: keytool writes PKCS12 even if the type is JKS
+	// The type is not used, because the file's content decides: keytool writes PKCS12 even if the type is JKS.
+	case "ssl.keystore.type", "ssl.truststore.type":
 		return oneOf("PEM", "PKCS12", "JKS")
 	case "ssl.client.auth":
 		return oneOf("required", "requested", "none")
@@ -108,7 +109,7 @@ func oneOf(values ...string) check {
 	}
 }
 
-// class accepts the Kafka classes whose behaviour this broker implements.
+// class returns a check that accepts the given Java class names, whose behaviour this broker implements.
 func class(names ...string) check {
 	return func(v string) error {
 		if !strings.HasPrefix(v, "org.apache.kafka.") || !slices.Contains(names, v[strings.LastIndex(v, ".")+1:]) {

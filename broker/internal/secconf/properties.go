@@ -15,7 +15,8 @@ import (
 	"time"
 )
 
-// The errors for a name that sets nothing.
+// ErrUnknown is returned for a name that this package does not handle, and ErrIgnored for a name that has no effect on
+// this broker.
 var (
 	ErrUnknown = errors.New("unknown")
 	ErrIgnored = errors.New("ignored")

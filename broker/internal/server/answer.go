@@ -26,11 +26,11 @@ import (
 // until they are sent, so a long response to a slow client takes little memory.
 type Answer struct {
 	Buf     []byte
-	pooled  *answerBuffer // the source of Buf and pieces; nil until first needed
+	pooled  *answerBuffer // the pooled memory of Buf and pieces; nil until first needed
 	pieces  []piece       // in order
 	outside int           // total bytes of pieces
 	inline  int           // bytes of log slices that were copied into Buf
-	charge  memory.Charge // counts a Buf longer than inlineBytes against the response memory
+	charge  memory.Charge // the response memory that Buf uses, if it is longer than inlineBytes
 }
 
 // A piece is a log slice that is sent before Buf[at].
@@ -39,8 +39,8 @@ type piece struct {
 	slice seglog.Slice
 }
 
-// An answerBuffer is the reusable memory of an Answer. Request frames use a separate pool, or they would pin buffers
-// that responses have grown.
+// An answerBuffer is the reusable memory of an Answer. Requests use a separate pool. Otherwise a small request could
+// tie up a buffer that a large response has grown.
 type answerBuffer struct {
 	buf    []byte
 	pieces []piece
@@ -48,8 +48,8 @@ type answerBuffer struct {
 
 var answerBuffers = sync.Pool{New: func() any { return &answerBuffer{buf: make([]byte, 0, 16<<10)} }}
 
-// maxPooledBytes is the capacity of the largest buffer that is pooled. It also bounds the pooled pieces, because each
-// piece has a header in the buffer.
+// maxPooledBytes is the capacity of the largest buffer that is pooled. It also limits the length of a pooled list of
+// pieces, because each piece takes some bytes of the buffer for its header.
 const maxPooledBytes = 1 << 20
 
 // A pieceResponse is a response that contains log slices and appends itself to an Answer.
@@ -95,7 +95,8 @@ func (a *Answer) Reserve(ctx context.Context, n int64) error {
 // size is the number of bytes to send.
 func (a *Answer) size() int { return len(a.Buf) + a.outside }
 
-// Settle replaces the reservation of [Answer.Reserve] with the actual length of Buf, and raises longest to that length.
+// Settle replaces the reservation of [Answer.Reserve] with the actual length of Buf. It also stores that length in the
+// counter longest, if it is a new maximum.
 func (a *Answer) Settle(longest *atomic.Int64) {
 	n := int64(len(a.Buf))
 	for old := longest.Load(); n > old && !longest.CompareAndSwap(old, n); old = longest.Load() {
@@ -122,7 +123,7 @@ func (a *Answer) release() {
 // AppendResponse appends a response with its length and header. The header of an ApiVersions response never
 // has tagged fields, because the client may not know them yet.
 func (a *Answer) AppendResponse(correlationID int32, resp kmsg.Response) error {
-	if a.Buf == nil { // allocated late, because a request may be parked for a long time
+	if a.Buf == nil { // allocated only now, because a request may wait for a long time
 		a.pooled = answerBuffers.Get().(*answerBuffer)
 		a.Buf, a.pieces = a.pooled.buf, a.pooled.pieces
 	}
@@ -156,7 +157,7 @@ func (c *Conn) send(ctx context.Context, a *Answer) error {
 	if len(a.pieces) == 0 {
 		return c.write(ctx, a.Buf)
 	}
-	WakePoller() // the pieces may have to come from the disk
+	WakePoller() // sending the pieces may block on the disk
 	w := &pieceWriter{c: c, chunk: chunks.Get().(*[]byte)}
 	defer chunks.Put(w.chunk)
 	w.n = 0
@@ -178,7 +179,7 @@ func (c *Conn) send(ctx context.Context, a *Answer) error {
 	return w.flush(ctx)
 }
 
-// chunks has buffers for pieces that the operating system can't send from the file.
+// chunks pools the buffers for pieces that are copied, and not sent straight from their file.
 var chunks = sync.Pool{New: func() any { b := make([]byte, 64<<10); return &b }}
 
 // sendfileBytes is the length from which sendfile is cheaper than a copy.
@@ -255,10 +256,12 @@ func (c *Conn) write(ctx context.Context, b []byte) error {
 	return c.inChunks(ctx, len(b), func(at, least int) (int, error) { return c.nc.Write(b[at : at+least]) })
 }
 
-// A sender sends at least least bytes, starting at position at, and returns how many it sent.
+// A sender sends part of a response, starting at the position at. It must send at least the number of bytes in its
+// second argument, and returns how many it sent.
 type sender func(at, least int) (int, error)
 
-// inChunks calls send until n bytes are sent. Each chunk of writeChunk must be sent within RequestTimeout.
+// inChunks calls the function send until n bytes are sent. Each chunk of writeChunk bytes must be sent within
+// RequestTimeout.
 func (c *Conn) inChunks(ctx context.Context, n int, send sender) error {
 	for at := 0; at < n; {
 		m, err := c.chunk(ctx, at, min(n-at, writeChunk), send)
@@ -289,7 +292,8 @@ func (c *Conn) writeWithin(ctx context.Context, d time.Duration) {
 	if ctx.Err() == nil {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(d))
 	}
-	if ctx.Err() != nil { // ctx may have ended just now, and the line above may have overwritten the deadline set by run
+	// If ctx has ended just now, the line above may have overwritten the shutdown deadline that [Conn.run] sets.
+	if ctx.Err() != nil {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(shutdownGrace))
 	}
 }

@@ -39,7 +39,7 @@ type Conn struct {
 	State  any            // owned by the handler, and kept between requests
 
 	s       *Server
-	socket  net.Conn // below TLS; never changes
+	socket  net.Conn // the raw connection, below any TLS; never changes
 	nc      net.Conn
 	quota   quota.Conn
 	log     *slog.Logger
@@ -49,11 +49,12 @@ type Conn struct {
 	sending *memory.Charge // charge of the response being sent, or nil
 
 	loggedIn bool
-	answered int // requests since the login
+	answered int // the number of requests since the login
 }
 
-// A frame is read, and its memory charged, in chunks between these two sizes. Beyond firstChunk, a chunk is no longer
-// than the data received before it, so a frame that announces 100 MiB and sends nothing costs 16 KiB.
+// A frame (a length-prefixed request) is read in chunks, and its memory is charged chunk by chunk. The first chunk has
+// up to firstChunk bytes. Each later chunk is no longer than the data received before it, up to longestChunk. So a
+// frame that announces 100 MiB and sends nothing costs 16 KiB.
 const (
 	firstChunk   = 16 << 10
 	longestChunk = 128 << 10
@@ -136,7 +137,7 @@ func (c *Conn) Reset() {
 func (c *Conn) run(ctx context.Context) {
 	defer c.close()
 	defer func(serving context.Context) {
-		if serving.Err() != nil && c.answered < 2 { // ApiVersions and one more
+		if serving.Err() != nil && c.answered < 2 { // the connection is still new: see [Conn.Reset]
 			c.Reset()
 		}
 	}(ctx)
@@ -198,7 +199,8 @@ func (c *Conn) readFrame(ctx context.Context) (frame, error) {
 	return c.readAdmitted(ctx, size)
 }
 
-// readRest reads a frame of size bytes whose start was read already.
+// readRest reads the remainder of a frame. size is the frame's length, and start holds the bytes that were already
+// read.
 func (c *Conn) readRest(ctx context.Context, start []byte, size int) (frame, error) {
 	f := frame{pooled: memory.GetBuffer(size), buffers: c.s.frames, charge: c.s.requests.Charge(), arrived: time.Now()}
 	f.buf = append((*f.pooled)[:0], start...)
@@ -210,7 +212,7 @@ func (c *Conn) readRest(ctx context.Context, start []byte, size int) (frame, err
 	return f, nil
 }
 
-// readBody reads size bytes within RequestTimeout, not counting time spent waiting for memory.
+// readBody reads a frame of the given size within RequestTimeout, not counting time spent waiting for memory.
 func (c *Conn) readBody(ctx context.Context, f *frame, size int) error {
 	if len(f.buf) > 0 {
 		if err := f.charge.Add(ctx, 0, len(f.buf)); err != nil {
@@ -232,8 +234,8 @@ func (c *Conn) readBody(ctx context.Context, f *frame, size int) error {
 	return nil
 }
 
-// readChunk reads n more bytes of a frame of size bytes. It must finish within left, or within memory.HurryUp if other
-// connections are waiting for memory.
+// readChunk reads n more bytes of a frame whose total length is size. The argument left is the time limit. If other
+// connections are waiting for memory, the limit is at most memory.HurryUp.
 func (c *Conn) readChunk(ctx context.Context, f *frame, n, size int, left time.Duration) error {
 	if c.in.Buffered() < n {
 		if err := c.deadline(ctx, left); err != nil {
@@ -259,7 +261,8 @@ func (c *Conn) deadline(ctx context.Context, d time.Duration) error {
 		return ctx.Err()
 	}
 	_ = c.nc.SetReadDeadline(time.Now().Add(d))
-	if ctx.Err() != nil { // ctx may have ended just now, and the line above may have overwritten the deadline set by run
+	// If ctx has ended just now, the line above may have overwritten the shutdown deadline that [Conn.run] sets.
+	if ctx.Err() != nil {
 		_ = c.nc.SetReadDeadline(longAgo)
 	}
 	return ctx.Err()

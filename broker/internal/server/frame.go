@@ -8,11 +8,11 @@ import (
 	"github.com/millrace/millrace/broker/internal/memory"
 )
 
-// A frame is a raw request without its length prefix. Call done when buf is no longer needed.
+// A frame is a raw request without its length prefix. Call the method done when buf is no longer needed.
 type frame struct {
 	buf     []byte
-	pooled  *[]byte // the memory.GetBuffer result that buf started from; nil if buf was lent by buffers
-	ahead   bool    // buf was lent and the frame is still incomplete
+	pooled  *[]byte // the result of memory.GetBuffer that buf came from; nil if the field buffers lent it
+	ahead   bool    // buf was lent by the field buffers, and the frame is still incomplete
 	buffers *memory.Frames
 	charge  *memory.FrameCharge
 	arrived time.Time // when its length prefix arrived
@@ -33,8 +33,8 @@ func (f *frame) done() {
 	f.charge.Release()
 }
 
-// grow makes room for n more bytes of a frame of size bytes, and if possible for all of it: copying a long frame
-// again and again would leave several times its length to the garbage collector.
+// grow makes room for n more bytes of a frame whose total length is size. If possible it makes room for the whole frame
+// at once, because growing a long frame step by step would leave several times its length as garbage.
 func (f *frame) grow(n, size int) {
 	has := len(f.buf)
 	if has+n <= cap(f.buf) {

@@ -11,11 +11,12 @@ import (
 
 // Limits apply to new connections, except those of the embedding program. Open connections are not affected.
 type Limits struct {
-	Total       int            // connections
-	PerListener map[string]int // by name
+	Total       int            // the maximum number of connections
+	PerListener map[string]int // the maximum by listener name
 	PerAddress  int
-	// Addresses overrides PerAddress for single addresses. These may connect up to [Config.MaxConnections] regardless
-	// of Total and PerListener, so that an administrator can undo a limit that is too low.
+	// Addresses overrides PerAddress for single addresses. These addresses are exempt from Total and PerListener as
+	// long as the broker has fewer than [Config.MaxConnections] connections, so that an administrator can undo a limit
+	// that is too low.
 	Addresses map[netip.Addr]int
 
 	SendBuffer, ReceiveBuffer int // bytes; below 1, the operating system tunes them
@@ -39,8 +40,8 @@ func (s *Server) Connections() int {
 	return s.open.total
 }
 
-// admit counts a connection until [connCounts.leave] and sizes the buffers of its socket. If a limit is reached, it
-// closes the socket and returns false.
+// admit counts a new connection and sets the buffer sizes of its socket. The connection counts until [connCounts.leave]
+// is called. If a limit is reached, admit closes the socket and returns false.
 func (s *Server) admit(c *Conn, socket net.Conn) bool {
 	l := s.limits.Load()
 	if config, limit := s.open.enter(c, l, s.cfg.MaxConnections, &s.pending); config != "" {

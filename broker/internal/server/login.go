@@ -16,14 +16,15 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// maxLoginFrames is twice what a client needs: ApiVersions in two versions, the handshake, two messages.
+// maxLoginFrames limits the requests before a login. It is twice what a client needs: ApiVersions in two versions, the
+// SASL handshake, and two SASL messages.
 const maxLoginFrames = 10
 
 // errLoginFailed closes a connection whose authentication failure is already logged.
 var errLoginFailed = errors.New("authentication failed")
 
-// login performs the TLS handshake and SASL within RequestTimeout, and reports whether they succeeded. It uses no
-// request memory, and ends early if pendingLogins evicts the connection.
+// login performs the TLS handshake and SASL within RequestTimeout, and reports whether they succeeded. Its requests are
+// not charged to the request memory budget, and it ends early if pendingLogins evicts the connection.
 func (c *Conn) login(ctx context.Context) bool {
 	if c.Listener.TLS == nil && c.Listener.SASL == nil {
 		return true

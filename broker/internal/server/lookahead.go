@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/memory"
 )
 
-// fewConnections is the number of connections up to which lookahead timers are aligned to the shared tick of package
-// beat. More timers firing together would delay requests.
+// fewConnections is the number of connections up to which package beat aligns the timers of lookaheads, so that they
+// fire together. With more connections, so many timers firing at once would delay requests.
 const fewConnections = 128
 
 // untilCheck returns the time until a lookahead next checks its connection's request.
@@ -28,9 +28,9 @@ func (s *Server) untilCheck() time.Duration {
 	return beat.Until(beat.Period)
 }
 
-// A lookahead reads a connection's next frame while a request is being handled, and so notices a client that
-// disconnects. Most produce and fetch requests finish before it starts. This is deliberate: the second goroutine costs
-// a thread wake-up and leaves the frame in another CPU's cache.
+// A lookahead reads a connection's next frame on a second goroutine while a request is being handled, and so notices a
+// client that disconnects. For produce and fetch requests it starts only after a delay, so most of them finish first.
+// This is deliberate: the second goroutine costs a thread wake-up and leaves the frame in another CPU's cache.
 type lookahead struct {
 	read       func() (frame, error)
 	untilCheck func() time.Duration
@@ -38,7 +38,7 @@ type lookahead struct {
 
 	mu      sync.Mutex
 	allowed bool        // guarded by mu: the connection's own goroutine is not reading
-	started bool        // guarded by mu: next will get a result
+	started bool        // guarded by mu: a read has started, and the channel next will get its result
 	timer   *time.Timer // guarded by mu; nil if no timer is running
 	newer   bool        // guarded by mu: a request has arrived since the timer was set
 }
@@ -52,9 +52,9 @@ func newLookahead(read func() (frame, error), untilLook func() time.Duration) *l
 	return &lookahead{read: read, untilCheck: untilLook, next: make(chan readResult, 1)}
 }
 
-// allow lets the next frame be read while request is handled. For a produce or fetch request, the read starts by the
-// second timer check at the latest; for other requests it starts at once. A running timer is not reset, because setting
-// a timer may also wake a thread.
+// allow lets the next frame be read while the given request is handled. For a produce or fetch request, the read starts
+// when the timer fires for the second time, at the latest. For other requests it starts at once. A running timer is not
+// reset, because setting a timer may also wake a thread.
 func (a *lookahead) allow(request []byte) {
 	if len(request) >= memory.LongFrame {
 		WakePoller()
@@ -69,7 +69,7 @@ func (a *lookahead) allow(request []byte) {
 	}
 }
 
-// check starts the read if the same request has been running since the timer was set.
+// check runs when the timer fires. It starts the read if the same request has been running since the timer was set.
 func (a *lookahead) check() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -82,7 +82,7 @@ func (a *lookahead) check() {
 	a.startLocked()
 }
 
-// startLocked starts the read, if that is allowed. take or end waits for it.
+// startLocked starts the read, if that is allowed. The method take or the method end later waits for it.
 func (a *lookahead) startLocked() {
 	if !a.allowed || a.started {
 		return
@@ -95,7 +95,7 @@ func (a *lookahead) startLocked() {
 }
 
 // forbid prevents further reads from starting and reports whether one has started. If so, the caller must receive from
-// next.
+// a.next.
 func (a *lookahead) forbid() (started bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -126,9 +126,9 @@ func (a *lookahead) end() {
 	}
 }
 
-// WakePoller lets an idle thread, if there is one, take over network polling. A connection's goroutine calls it before
-// long work, because it may be running on the thread that polled last, and the Go runtime replaces that thread only
-// after 10 ms.
+// WakePoller lets an idle thread, if there is one, take over the Go runtime's network polling. A connection's goroutine
+// calls it before long work. The goroutine may be running on the thread that polled last, and then no thread would poll
+// until the runtime steps in after 10 ms.
 func WakePoller() { runtime.Gosched() }
 
 // movesRecords reports whether a request is a produce or a fetch.

@@ -28,7 +28,7 @@ type pendingLogin struct {
 	end context.CancelCauseFunc
 }
 
-// enter adds a connection until it leaves or is evicted, which calls end.
+// enter tracks a connection until it leaves or is evicted. An eviction calls the function end.
 func (l *pendingLogins) enter(c *Conn, end context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +50,8 @@ func (l *pendingLogins) leave(c *Conn) {
 	}
 }
 
-// makeRoom evicts a connection of a listener, or of any if that is nil. It reports whether there was one.
+// makeRoom evicts one connection of the given listener, or of any listener if the argument is nil. It reports whether
+// it found one to evict.
 func (l *pendingLogins) makeRoom(of *Listener) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -49,8 +49,8 @@ func (c *Conn) BeginUsage(ctx context.Context, h wire.Header) (context.Context, 
 	return client.Begin(ctx, h)
 }
 
-// readAdmitted reads a frame of size bytes once the client's quotas allow it. Until then it reads only the header and
-// uses no request memory.
+// readAdmitted reads a frame of the given size once the client's quotas allow it. Until then it reads only the
+// request's header, and uses none of the request memory budget.
 func (c *Conn) readAdmitted(ctx context.Context, size int) (frame, error) {
 	if !c.mayHaveQuotas() {
 		return c.readRest(ctx, nil, size)

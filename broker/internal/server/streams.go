@@ -8,7 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/vnet"
 )
 
-// Streams is a listener whose connections were accepted and authenticated elsewhere.
+// Streams is a [net.Listener] for connections from other brokers, which package mesh has already accepted and
+// authenticated.
 type Streams struct {
 	conns  chan net.Conn
 	closed chan struct{}

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// maxModels bounds the users that one login looks at.
+// maxModels limits the stored users that one login examines to find a model for its decoy.
 const maxModels = 64
 
 // javaSalt is the alphabet of the salts that Java clients generate.
@@ -17,7 +17,7 @@ const javaSalt = "0123456789abcdefghijklmnopqrstuvwxyz"
 
 // Lookup returns a user's credential. If there is none, it returns a decoy that no password matches.
 func (m Mechanism) Lookup(image *meta.Image, name string) (c meta.Credential, found bool) {
-	decoy := m.decoy(image, name) // in both cases, so that they take the same time
+	decoy := m.decoy(image, name) // also for an existing user, so that both cases take the same time
 	u, _ := image.Users.Get(name)
 	if c, ok := m.of(u); ok {
 		return c, true
@@ -25,8 +25,9 @@ func (m Mechanism) Lookup(image *meta.Image, name string) (c meta.Credential, fo
 	return decoy, false
 }
 
-// decoy fabricates the salt and the iteration count, which SCRAM reveals before the client has proved anything. They
-// are the same on each attempt, and resemble those of an existing user.
+// decoy fabricates a credential for a user that does not exist. SCRAM reveals the salt and the iteration count before
+// the client has proved anything, so both must look real. They are the same on each attempt, and resemble those of an
+// existing user.
 func (m Mechanism) decoy(image *meta.Image, name string) meta.Credential {
 	random := rand.NewChaCha8([32]byte(m.mac(image.DecoyKey, name)))
 	model := m.model(image, random.Uint64())

@@ -81,7 +81,7 @@ func infos(u meta.User) (all []kmsg.DescribeUserSCRAMCredentialsResponseResultCr
 	return all
 }
 
-// A change sets one credential of a user, or without an upsertion deletes it.
+// A change sets one credential of a user. If upsertion is nil, it deletes the credential.
 type change struct {
 	mechanism Mechanism
 	upsertion *kmsg.AlterUserSCRAMCredentialsRequestUpsertion
@@ -122,7 +122,7 @@ func (all Changes) Decide(image *meta.Image) (records []meta.Record, results []k
 		refused := c.check(u)
 		switch {
 		case refused != nil:
-		case len(all[r.User]) > 1: // as in Kafka, also for two mechanisms
+		case len(all[r.User]) > 1: // as in Kafka, one change per user, even if the mechanisms differ
 			refused = &refusal{kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"}
 		case !exists && room <= 0:
 			refused = &refusal{kerr.PolicyViolation, fmt.Sprintf("The broker stores at most %d users", maxUsers)}

@@ -81,7 +81,7 @@ func (m Mechanism) credential(saltedPassword, salt []byte, iterations int32) met
 	}
 }
 
-// derive takes the password's bytes as they are: Kafka applies no SASLprep.
+// derive computes a credential from a password. Like Kafka, it uses the password's bytes as they are, without SASLprep.
 func (m Mechanism) derive(password string, salt []byte, iterations int32) (meta.Credential, error) {
 	salted, err := pbkdf2.Key(m.hash, password, salt, int(iterations), m.hash().Size())
 	return m.credential(salted, salt, iterations), err
@@ -97,8 +97,8 @@ func (m Mechanism) Verify(c meta.Credential, messages string, proof []byte) (sig
 	return m.mac(c.ServerKey, messages), true
 }
 
-// Prepare returns the records that an image needs before the first login: a decoy key and, if it has no users, users
-// with the given passwords.
+// Prepare returns the records that the metadata needs before the first login. One is the [meta.DecoyKey]. If the
+// metadata has no users, further records create users with the given passwords.
 func Prepare(image *meta.Image, passwords map[string]string) (records []meta.Record, err error) {
 	if image.DecoyKey == nil {
 		records = append(records, meta.DecoyKey{Key: []byte(rand.Text())})

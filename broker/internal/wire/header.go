@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package wire is what the broker checks of a request before it is decoded.
+// Package wire checks a request before it is decoded.
 //
-// Decoding itself is kmsg's. But kmsg believes an array's length as long as
-// that many bytes follow, and a count of tagged fields always: a frame of some
-// bytes can keep it busy for minutes, one of 100 MiB can make it allocate many
-// gigabytes. [Check] walks a request first, by the schema of its key and
-// version, without allocating: afterwards every length in it is known to be
-// true and the number of its elements to be bounded.
+// Package kmsg does the decoding, but it trusts the counts in a request. It accepts any array length if that many bytes
+// follow, and any count of tagged fields. So a request of a few bytes can keep kmsg busy for minutes, and one of 100
+// MiB can make it allocate many gigabytes. [Check] first walks the request by the schema of its key and version,
+// without allocating. Afterwards every length in the request is known to be correct, and the number of its elements is
+// bounded.
 package wire
 
 import (
@@ -16,21 +15,19 @@ import (
 	"fmt"
 )
 
-// ErrTruncated says that a request claims more than its frame holds.
+// ErrTruncated means that a length in a request exceeds the bytes that the request has.
 var ErrTruncated = errors.New("request is truncated")
 
-// errNullArray says that an array is null that must not be.
+// errNullArray means that a non-nullable array is null.
 var errNullArray = errors.New("an array is null")
 
-// ErrTooManyElements says that the arrays of a request hold more elements
-// together than any client sends.
+// ErrTooManyElements means that the arrays of a request together hold more elements than any real client sends.
 var ErrTooManyElements = errors.New("request has too many elements")
 
 var errLongString = errors.New("request has a string of more than 32767 bytes")
 
-// A Header stands before every request: header version 1, the key and version
-// being the first two fields of it. The tagged fields of version 2 follow it
-// and are part of what Check reads.
+// A Header is the start of every request, as in version 1 of Kafka's request header. Version 2 adds tagged fields,
+// which [Check] reads.
 type Header struct {
 	Key           int16
 	Version       int16
@@ -38,8 +35,8 @@ type Header struct {
 	ClientID      string // "" if null
 }
 
-// ParseHeader reads the header of a frame (without its length) and returns
-// what follows it, which aliases frame.
+// ParseHeader reads the header of a request, which is given without its length prefix. It also returns the bytes after
+// the header, which alias frame.
 func ParseHeader(frame []byte) (Header, []byte, error) {
 	if len(frame) < 10 {
 		return Header{}, nil, fmt.Errorf("header of %d bytes: %w", len(frame), ErrTruncated)

@@ -8,11 +8,11 @@ import (
 	"math"
 )
 
-// MaxElements bounds the elements of all arrays in one request together. A
-// fetch of ten thousand partitions has some ten thousand.
+// MaxElements limits the total number of array elements in one request. For comparison, a fetch of ten thousand
+// partitions has about ten thousand.
 const MaxElements = 200_000
 
-// kind is the type of a field. Those up to 16 are their width in bytes.
+// kind is the type of a field. For a type of fixed width, the value is that width in bytes.
 type kind uint8
 
 const (
@@ -24,22 +24,22 @@ const (
 
 	str   kind = 100 + iota // a string, which may be null
 	blob                    // bytes or records, which may be null
-	list                    // an array: of elem, or of structs if that is 0
+	list                    // an array of field.elem, or of structs if elem is 0
 	part                    // one struct
-	maybe                   // one struct or null, behind a byte that says which
+	maybe                   // a nullable struct, preceded by a byte that marks null
 )
 
 // field is one field of a request, as in Kafka's message definitions.
 type field struct {
 	k        kind
-	from, to int16 // versions that have it; to 0 means no end
-	tagged   bool  // it is among the tagged fields, under tag
+	from, to int16 // the first and last version that have the field; a last version of 0 means no end
+	tagged   bool  // whether it is a tagged field; its number is in tag
 	tag      uint32
 	elem     kind
 	sub      []field
 
 	null     bool  // an array that may be null
-	nullFrom int16 // from this version on
+	nullFrom int16 // the first version in which the array may be null
 }
 
 func (f *field) in(version int16) bool {
@@ -52,18 +52,17 @@ type shape struct {
 	fields   []field
 }
 
-// Check walks body, which begins after the header of version 1, by the schema
-// of key at version, and returns the part that kmsg decodes: what follows the
-// tagged fields of the header. Bytes after the request's end are allowed, as
-// Kafka allows them.
+// Check validates the body of a request against the schema of its key and version. body begins after the [Header].
+// Check returns the part that kmsg decodes, which begins after the header's tagged fields. As in Kafka, extra bytes
+// after the end of the request are allowed.
 func Check(key, version int16, body []byte) ([]byte, error) {
 	s, ok := shapes[key]
 	if !ok {
 		return nil, fmt.Errorf("no schema for request key %d", key)
 	}
 	w := walker{src: body, version: version, flexible: s.flexible >= 0 && version >= s.flexible}
-	// ApiVersions is special in its response only; its requests have the
-	// header that their version says.
+	// In a flexible version the header has tagged fields. ApiVersions is no exception: only its response header is
+	// special.
 	if w.flexible {
 		w.tags(nil)
 	}
@@ -104,7 +103,8 @@ func (w *walker) fields(fs []field) {
 func (w *walker) field(f *field) {
 	switch f.k {
 	case str:
-		// A compact length can say more, but Kafka reads no such string, and kmsg writes none into a record or a response.
+		// A compact length can exceed 32767. Kafka rejects such a string, and kmsg cannot write it into a record or a
+		// response.
 		if n := w.length(2); n > math.MaxInt16 {
 			w.fail(errLongString)
 		} else {
@@ -142,8 +142,8 @@ func (w *walker) list(f *field) {
 	}
 }
 
-// tags walks the tagged fields at the end of a struct. Each takes at least two
-// bytes, so their count is known to be false before the loop.
+// tags walks the tagged fields at the end of a struct. Each takes at least two bytes, so an impossible count is
+// rejected before the loop.
 func (w *walker) tags(fs []field) {
 	n := w.uvarint()
 	if w.err == nil && uint64(n) > uint64(len(w.src)/2) {
@@ -201,7 +201,7 @@ func (w *walker) length(width int) int {
 	return int(n)
 }
 
-// present reads the byte before a struct that may be null: -1 says that it is.
+// present reads the byte before a nullable struct, and reports whether the struct follows. The value -1 means null.
 func (w *walker) present() bool {
 	if len(w.src) == 0 {
 		w.fail(ErrTruncated)

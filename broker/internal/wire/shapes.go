@@ -4,9 +4,8 @@ package wire
 
 import "maps"
 
-// shapes has the schema of each request that the broker answers, in the order
-// and with the versions of the message definitions of Apache Kafka 4.4. A test
-// holds them against kmsg.
+// shapes has the schema of each request that the broker serves, by API key. The fields and their versions follow the
+// message definitions of Apache Kafka 4.4. A test compares the schemas with kmsg.
 var shapes = joined(
 	aclShapes,
 	basicShapes,

@@ -9,7 +9,7 @@ var aclShapes = map[int16]shape{
 	31: {flexible: 2, fields: []field{{k: list, sub: aclFields}}}, // DeleteAcls
 }
 
-// aclFields are those of an ACL and of a filter.
+// aclFields are the fields of both an ACL and an ACL filter.
 var aclFields = []field{
 	{k: i8},          // ResourceType
 	{k: str},         // ResourceName
