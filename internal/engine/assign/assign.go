@@ -25,7 +25,7 @@ import (
 	"github.com/millrace/millrace/processor/observe"
 )
 
-// TaskID is declared in package observe, where programs can look it up.
+// TaskID identifies a task. The type is declared in the public package observe, because programs see it too.
 type TaskID = observe.TaskID
 
 // A Partition is one partition of a topic.
@@ -103,8 +103,8 @@ type Config struct {
 type Input struct {
 	Members    []Member         // in any order
 	Partitions map[string]int32 // the number of partitions of each topic
-	// Last is the leader's view of the previous assignment, by which restarted static members get their tasks back. It
-	// may be empty.
+	// Last is the leader's view of the previous assignment. Balance uses it to give restarted static members their
+	// tasks back. It may be empty.
 	Last   View
 	Config Config
 }
@@ -112,7 +112,7 @@ type Input struct {
 // A Plan is the result of one round.
 type Plan struct {
 	Shares []Share // one per member, sorted by ID
-	// FollowUp reports that tasks are waiting for a member to release them. Another round follows when it has.
+	// FollowUp reports that some tasks wait for their old owner to release them. Another round follows the release.
 	FollowUp bool
 	// Warming reports that tasks will move once their state is copied. Another round follows then.
 	Warming bool
@@ -131,9 +131,9 @@ type Share struct {
 	Partitions []Partition // the partitions to read; none is still owned by another member
 	Standby    []TaskID    // tasks to keep a standby copy of
 	Warmup     []TaskID    // tasks to copy, because they will move here
-	Heard      uint64      // MatchedHash of the sub-topologies that the member reported
-	Layout     uint64      // LayoutHash of the same
-	Release    bool        // other members wait for it to release partitions that are not in Partitions
+	Heard      uint64      // MatchedHash of the member's Data.Subs
+	Layout     uint64      // LayoutHash of the member's Data.Subs
+	Release    bool        // it must release owned partitions that are not in Partitions; others wait for them
 }
 
 const defaultAcceptableLag = 10_000
@@ -156,8 +156,9 @@ func Balance(in Input) Plan {
 	return plan
 }
 
-// problem is the input with members and tasks numbered. Members are in an order that survives the restart of static
-// members, and tasks are sorted by sub-topology and partition.
+// problem is the Input in the form that the phases work on, with members and tasks in slices and referred to by index.
+// The order of the members does not change when a static member restarts. Tasks are sorted by sub-topology and
+// partition.
 type problem struct {
 	cfg      Config
 	members  []Member
@@ -176,14 +177,15 @@ type task struct {
 	owner    int      // the current owner
 	home     int      // for a task without an owner: the member best prepared to run it
 	copies   []holder // sorted by member
-	size     int64    // the position of the most complete copy; at least the records of its changelogs
+	size     int64    // the position of the most complete copy: an upper bound on the records to restore
 	sized    bool     // size is known
 	active   int      // the member that gets the task
 	warmup   int      // the member that will get it once it has a copy
 	standbys []int    // the members that keep standby copies
 }
 
-// A holder is a member with a copy that is lag records behind the most complete one.
+// A holder is a member that has a copy of a task's state. lag is how many records that copy is behind the most complete
+// one.
 type holder struct {
 	member int
 	role   Role

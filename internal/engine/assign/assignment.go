@@ -10,7 +10,7 @@ import (
 
 // The field tags of [Assignment].
 const (
-	assignmentFlags   = 1 // bit 0: FollowUp, 1: Warming, 2: Release, 3: View.Cut
+	assignmentFlags   = 1 // bits 0 to 3: FollowUp, Warming, Release, View.Cut
 	assignmentStandby = 2
 	assignmentWarmup  = 3
 	assignmentNames   = 4 // the sub-topology names that the hosts refer to by index
@@ -23,9 +23,8 @@ const (
 // limits to 1 MiB by default.
 const viewBudget = 384 << 10
 
-// Encode returns the user data of each member's assignment, in the order of Shares. If the group is so large that
-// brokers might reject the data, the views are reduced: first the lags are dropped, then everything but the addresses,
-// and then the addresses too.
+// Encode returns the user data of each member's assignment, in the order of Shares. Each includes the [View] of the
+// whole group. If the group is so large that brokers might reject the data, Encode shrinks the view with View.cut.
 func (p *Plan) Encode() [][]byte {
 	view := p.View
 	common := appendView(nil, view)
@@ -45,7 +44,8 @@ func (p *Plan) Encode() [][]byte {
 	return out
 }
 
-// cut leaves out the lags (1), all but the addresses (2), or everything (3).
+// cut returns a smaller view. At depth 1 it omits the lags, at depth 2 it keeps only the addresses, and at depth 3 it
+// keeps nothing.
 func (v View) cut(depth int) View {
 	less := View{Cut: true}
 	if depth >= 3 {
@@ -125,8 +125,8 @@ func appendView(dst []byte, v View) []byte {
 	return appendField(dst, assignmentHosts, hosts)
 }
 
-// appendLags appends a flag and then each lag plus one, or 0 for an unknown lag. If no lag is known, it appends only
-// the flag.
+// appendLags appends the byte 0 if no lag is known. Otherwise it appends the byte 1 and a uvarint per replica: the lag
+// plus one, or 0 if the lag is unknown.
 func appendLags(dst []byte, standby []Replica) []byte {
 	known := false
 	for _, r := range standby {

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// claim finds each task's owner and the copies of its state. For a task without an owner it finds the home: the member
-// that needs the least work to take the task.
+// claim finds each task's owner, and the members that have a local copy of its state. For a task without an owner it
+// also finds the home: the member that can take the task with the least work.
 func (p *problem) claim(last View) {
 	p.claims = p.current()
 	for i := range p.tasks {
@@ -93,7 +93,7 @@ func (p *problem) findCopies() {
 			}
 			f := found{holder{member: i, role: min(c.Role, Active)}, max(c.Position, -1)}
 			if f.role == Active && p.tasks[n].owner != i {
-				f.role = Dormant // the member has released the task since
+				f.role = Dormant // the member no longer owns the task
 			}
 			if k := len(byTask[n]); k > 0 && byTask[n][k-1].member == i {
 				continue // a duplicate

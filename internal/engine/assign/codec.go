@@ -14,9 +14,9 @@ import (
 //	version byte | field | field | ...
 //	field = tag uvarint | length uvarint | payload
 //
-// A reader skips unknown tags and unknown trailing bytes of a payload, so later versions may add both. List entries
-// have their own length for the same reason. Nothing else may change within a version; a change that an older reader
-// would misread needs a new protocol name.
+// A reader skips unknown tags and unknown trailing bytes of a payload, so later releases may add both. Each entry of a
+// list has its own length, so that entries can grow too. Nothing else may change: a change that an older reader would
+// misread needs a new name for the group protocol.
 const formatVersion = 1
 
 // ErrFormat reports user data that is not valid in this protocol.
@@ -44,7 +44,7 @@ func appendString(dst []byte, s string) []byte {
 type reader struct {
 	b   []byte
 	bad bool
-	set int // set elements read so far
+	set int // partitions that readSet has decoded so far; limited by maxTasks
 }
 
 func (r *reader) uvarint() uint64 {
@@ -90,7 +90,7 @@ func (r *reader) end(e *reader) {
 
 func (r *reader) fail() { r.bad, r.b = true, nil }
 
-// fields calls do for each field of a message.
+// fields calls the function do for each field of a message.
 func fields(b []byte, do func(tag uint64, r *reader)) error {
 	if len(b) == 0 || b[0] == 0 {
 		return ErrFormat
@@ -108,11 +108,11 @@ func fields(b []byte, do func(tag uint64, r *reader)) error {
 	return nil
 }
 
-// appendSet appends a set of partitions, ascending, as runs or as bits, whichever
-// is shorter:
+// appendSet appends a set of partition numbers, given in ascending order. It uses the shorter of two encodings, which
+// the lowest bit of the first uvarint distinguishes:
 //
-//	runs<<1   | (gap since the last run, length) uvarints ...
-//	bytes<<1|1 | bits, the lowest partition in the lowest bit
+//	runs:    uvarint(number of runs * 2), then two uvarints per run: the gap since the last run, and the length
+//	bitmap:  uvarint(number of bytes * 2 + 1), then the bytes; partition p is bit p%8 of byte p/8
 func appendSet(dst []byte, set []int32) []byte {
 	runs, n, next := []byte(nil), uint64(0), int32(0)
 	for i := 0; i < len(set); n++ {
@@ -176,7 +176,7 @@ func (r *reader) readSet() []int32 {
 	return set
 }
 
-// take counts n set elements against maxTasks, and fails the reader if that is exceeded.
+// take counts n decoded partitions against maxTasks. If the total exceeds maxTasks, the reader fails.
 func (r *reader) take(n int) bool {
 	if r.set += n; r.set > maxTasks {
 		r.fail()

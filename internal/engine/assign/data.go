@@ -16,7 +16,7 @@ const (
 	dataAddress  = 2
 	dataRack     = 3
 	dataCapacity = 4
-	dataFlags    = 5 // bit 0: Standbys, 1: Hops
+	dataFlags    = 5 // bit 0 is Standbys, and bit 1 is Hops
 	dataSubs     = 6
 	dataCopies   = 7
 	dataPatterns = 8
@@ -116,8 +116,9 @@ func appendPatterns(dst []byte, subs []Sub, topics []string) []byte {
 	return dst
 }
 
-// appendCopies appends an entry for each sub-topology and role: the index of the sub-topology, the role, the
-// partitions, the lowest position, and for each copy its distance from that position plus one, or 0 if unknown.
+// appendCopies appends an entry for each sub-topology and role. An entry has the index of the sub-topology, the role,
+// the partitions, and the lowest position of these copies. One number per copy follows: 1 + its position - the lowest
+// position, or 0 if its position is unknown.
 func appendCopies(dst []byte, d Data) []byte {
 	at := map[string]int{}
 	for i, s := range d.Subs {

@@ -17,16 +17,16 @@ type layout struct {
 	members    []int // the members that can run its tasks, ascending
 	can        []bool
 	capacity   int // total capacity of those members
-	claimed    int // the number of its partitions that they own
+	claimed    int // the number of its partitions that those members own now
 	first, end int // range of its tasks in problem.tasks
 }
 
 // chooseSubs chooses the sub-topologies of this round, and creates their tasks.
 //
 // In a rolling upgrade, members may disagree: a sub-topology is new, or has one more topic. Each topic must be read by
-// only one sub-topology. Among sub-topologies that share a topic, the one whose members have the most capacity wins,
-// and in a tie the one whose partitions are already owned. Topics that only the losers read stay unserved until the
-// upgrade has progressed.
+// only one sub-topology. Among sub-topologies that share a topic, the one whose members have the most capacity wins. In
+// a tie, the one whose partitions are already owned wins. Nobody reads the other topics of the losers until more
+// members are upgraded.
 func (p *problem) chooseSubs(counts map[string]int32) {
 	counts = p.known(counts)
 	all := p.proposals(counts)
@@ -62,8 +62,8 @@ func (p *problem) chooseSubs(counts map[string]int32) {
 	}
 }
 
-// known adds the partition counts of topics that the leader's metadata temporarily lacks. A partition that a member
-// owns must exist.
+// known returns counts, completed with the topics that the leader's metadata temporarily lacks. It derives their
+// partition counts from the partitions that members own, since those must exist.
 func (p *problem) known(counts map[string]int32) map[string]int32 {
 	counts = maps.Clone(counts)
 	if counts == nil {
@@ -84,9 +84,9 @@ func (p *problem) known(counts map[string]int32) map[string]int32 {
 // maxPartitions limits the partition count that a member's claims can imply.
 const maxPartitions = 1 << 16
 
-// proposals lists the distinct sub-topologies of all members. A topic that matches a pattern counts only if all members
-// with that sub-topology know it. A member that has not seen a new topic could not read it, and no task should move for
-// that reason. The member rejoins once it sees the topic.
+// proposals lists the distinct sub-topologies of all members. A topic that matches a pattern is included only once all
+// members with that sub-topology know the topic. Including it earlier would move tasks away from a member just because
+// that member has not seen the new topic yet. Such a member rejoins once it sees the topic.
 func (p *problem) proposals(counts map[string]int32) []*layout {
 	var all []*layout
 	seen := map[string]*layout{}
@@ -152,8 +152,8 @@ func MatchedHash(subs []Sub) uint64 {
 }
 
 // LayoutHash returns a hash of the names and topics of subs that is independent of their order and never 0. A restarted
-// static member gets its old assignment without a rebalance, and learns from the hash whether that was made for another
-// topology.
+// static member gets its old assignment without a rebalance, and learns from the hash whether that assignment was made
+// for another topology.
 func LayoutHash(subs []Sub) uint64 {
 	var sum uint64
 	for _, s := range subs {

@@ -7,21 +7,23 @@ import (
 	"slices"
 )
 
-// place chooses the tasks of each member, given how many of each sub-topology it gets. A member keeps its tasks up to
-// that number. The other tasks go where the least of their state is missing.
+// place chooses the tasks of each member. numbers has, by sub-topology and member, how many tasks the member gets. A
+// member keeps its current tasks up to that number. Each other task goes to the member that lacks the least of its
+// state.
 func (p *problem) place(numbers [][]int) {
 	for s := range p.subs {
 		newPlacing(p, s, numbers[s]).run()
 	}
 }
 
-// placing is the state of place for one sub-topology.
+// placing is the state of place for one sub-topology. Its slices of counts are indexed by member. The home of a task
+// without an owner is the member that can take it with the least work.
 type placing struct {
 	p     *problem
 	sub   int
 	tasks []task
-	shed  []int // by member: how many of its owned tasks it must give up
-	leave []int // how many of the tasks whose home it is must go elsewhere
+	shed  []int // how many of its owned tasks the member must give up
+	leave []int // how many of the tasks that have it as their home must go elsewhere
 	slots []int // how many tasks it can take from others
 }
 
@@ -36,7 +38,7 @@ func newPlacing(p *problem, sub int, number []int) *placing {
 			l.leave[t.home]++
 		}
 	}
-	for m := range number { // a member keeps its owned tasks first, and then the tasks whose home it is
+	for m := range number { // owned tasks fill a member's slots first, then tasks that have it as their home
 		kept := min(l.slots[m], l.shed[m])
 		l.slots[m], l.shed[m] = l.slots[m]-kept, l.shed[m]-kept
 		kept = min(l.slots[m], l.leave[m])
@@ -51,7 +53,8 @@ func (l *placing) run() {
 	l.rest()
 }
 
-// toCopies moves tasks that may leave to members with a free slot and a copy, the most complete copies first.
+// toCopies moves tasks that their owner or home may give up to members that have a free slot and a local copy of the
+// task's state. It uses the most complete copies first.
 func (l *placing) toCopies() {
 	type pair struct {
 		task int
@@ -108,7 +111,7 @@ func (l *placing) give(t *task, m int) {
 	l.slots[m]--
 }
 
-// stay keeps tasks where they are. If a member must give up tasks, the highest partitions go.
+// stay leaves tasks with their owner or home. A member that must give up tasks gives up the highest partition numbers.
 func (l *placing) stay() {
 	for i := len(l.tasks) - 1; i >= 0; i-- {
 		t := &l.tasks[i]

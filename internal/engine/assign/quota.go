@@ -5,15 +5,15 @@ package assign
 import "math/big"
 
 // A quota limits how many tasks each member may get. A member's fair share of a sub-topology's n tasks is n times its
-// fraction of the capacity. It gets that share rounded down or up, and the same holds for its total over all
-// sub-topologies. The loads of two members, per unit of capacity, then differ by at most one. The theorem of controlled
-// rounding guarantees that both conditions can be met together.
+// fraction of the capacity. The member gets that share, rounded down or up. Its total over all sub-topologies is also
+// the sum of its shares, rounded down or up. The theorem of controlled rounding guarantees that both conditions can be
+// met together. The loads of two members, per unit of capacity, then differ by at most one.
 type quota struct {
 	floor [][]int  // by sub-topology and member: the share rounded down
-	more  [][]bool // the member may get one more
-	left  []int    // by sub-topology: tasks above the floors
-	lo    []int    // by member: the least number of tasks above its floors
-	hi    []int    // and the most
+	more  [][]bool // by sub-topology and member: the member may get one task more than its floor
+	left  []int    // by sub-topology: the tasks that remain once all members have their floors
+	lo    []int    // by member: the fewest of those remaining tasks that it must get
+	hi    []int    // by member: the most of them that it may get
 }
 
 func (p *problem) quota() *quota {

@@ -79,8 +79,8 @@ func (p *problem) free(t *task) bool {
 	return true
 }
 
-// hold delays a task until the next round. Its new member keeps the partitions that only it owns, and its standby copy.
-// The other owners are told to release their partitions.
+// hold delays a task until the next round, and tells its old owners to release its partitions. Meanwhile the task's new
+// member keeps any of those partitions that it alone owns, and keeps its standby copy of the task if it has one.
 func (p *problem) hold(t *task, shares []Share) {
 	for _, part := range t.parts {
 		claims := p.claims[part]

@@ -8,9 +8,10 @@ import (
 	"slices"
 )
 
-// The cost of giving a member one more task of a sub-topology. Taking a task away from its owner costs the most.
-// Sending an unowned task somewhere other than its home costs half of that, so a task that was just released is not
-// pulled back. A copy on the member breaks ties, so a task that is warming up keeps its target.
+// The cost of giving a member one more task of a sub-topology. Keeping a task that the member owns is free, and taking
+// one from another member has the full cost. Taking an unowned task whose home is this member (see claim) has half the
+// cost, so a task that was just released is not pulled back. A task whose state the member has copied costs slightly
+// less than the full cost, so a task that is being copied keeps its target.
 const (
 	moveCost     = 1 << 16
 	statefulCost = 16 * moveCost
@@ -41,7 +42,8 @@ func (p *problem) spread() [][]int {
 	return q.floor
 }
 
-// costs fills row with each member's cost of getting one task more than its floor.
+// costs fills row with each member's cost of getting one task more than its floor, which is its fair share rounded
+// down.
 func (p *problem) costs(sub int, q *quota, row []int64) {
 	full := int64(moveCost)
 	if p.subs[sub].Stateful {
@@ -77,10 +79,13 @@ func (p *problem) costs(sub int, q *quota, row []int64) {
 	}
 }
 
-// A flow picks cells of a table at the least total cost: left[r] cells in row r, and between lo[c] and hi[c] cells in
-// column c. It starts with the cheapest cells of each row, which is optimal if the column bounds are ignored. It then
-// moves single picks along shortest paths from columns with too many to columns with too few. This is the successive
-// shortest path algorithm with potentials (Ahuja, Magnanti, Orlin).
+// A flow solves the min-cost flow problem of spread. Rows are sub-topologies and columns are members, and picking a
+// cell gives the member one more task. The flow picks cells at the least total cost: left[r] cells in row r, and
+// between lo[c] and hi[c] cells in column c.
+//
+// It starts with the cheapest cells of each row, which is optimal if the column bounds are ignored. It then moves
+// single picks along shortest paths from columns with too many to columns with too few. This is the successive shortest
+// path algorithm with potentials (Ahuja, Magnanti, Orlin).
 //
 // The nodes are the columns, the sink that all columns drain to, and the rows, in that order.
 type flow struct {
@@ -91,7 +96,7 @@ type flow struct {
 	weight       []int // by column; ties go to the column with the fewest picks per weight
 
 	count     []int // picks of a column
-	drain     []int // how many of them flow to the sink; always within the bounds
+	drain     []int // how many of a column's picks flow to the sink; always between lo and hi
 	surplus   int   // the sink's inflow minus the number of all picks
 	potential []int64
 	dist      []int64

@@ -29,11 +29,11 @@ type Replica struct {
 // An Assignment is the data that the leader sends to a member along with its partitions: the user data of its
 // assignment.
 type Assignment struct {
-	FollowUp bool // see Plan
+	FollowUp bool // see Plan.FollowUp and Plan.Warming
 	Warming  bool
-	Release  bool // see Share
+	Release  bool // this field and the next four are copied from the member's Share
 	Heard    uint64
-	Layout   uint64 // 0: the leader's version does not send it
+	Layout   uint64 // 0 if the leader's release does not send it
 	Standby  []TaskID
 	Warmup   []TaskID
 	View     View

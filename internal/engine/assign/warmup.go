@@ -2,9 +2,9 @@
 
 package assign
 
-// planWarmups keeps a stateful task on a member that has its state until the new member has a copy, and tells the new
-// member to build one (KIP-441). A task moves to a member that is not caught up only if no member is, or if that member
-// cannot keep standby copies.
+// planWarmups delays the moves of stateful tasks (KIP-441). A task stays on a member that has its state while the new
+// member warms up, that is, builds a copy of the state. The task moves without a warm-up only if the new member is
+// caught up already, if no member is caught up, or if the new member cannot keep standby copies.
 func (p *problem) planWarmups() {
 	if p.cfg.Warmups <= 0 {
 		return
@@ -56,15 +56,16 @@ func (p *problem) limit(waiting []*task) {
 	}
 }
 
-// caughtUp reports whether m lacks at most AcceptableLag records of a task's state. A member without a copy lacks the
-// whole state, which may be small enough too.
+// caughtUp reports whether member m lacks at most AcceptableLag records of a task's state. If the whole state is that
+// small, even a member without a copy is caught up.
 func (p *problem) caughtUp(t *task, m int) bool {
 	h, ok := t.copyAt(m)
 	return ok && h.lag <= p.cfg.AcceptableLag || t.sized && t.size <= p.cfg.AcceptableLag
 }
 
-// bestHolder returns the member that runs a task during its warm-up: the owner if it is caught up, or else the member
-// with the most complete copy, and in a tie the least load. It returns -1 if no member is caught up.
+// bestHolder returns the member that runs a task during its warm-up. That is the owner if the owner is caught up.
+// Otherwise it is the member with the most complete copy, and ties go to the least loaded member. bestHolder returns -1
+// if no member is caught up.
 func (p *problem) bestHolder(t *task, load []int) int {
 	if t.owner >= 0 && p.caughtUp(t, t.owner) {
 		return t.owner

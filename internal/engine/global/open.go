@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// open opens the stores. If they do not match the topic, it sets them aside and opens empty ones.
+// open opens the stores. If they do not match the topic, it renames their directory and opens empty ones.
 func (t *Table) open(ctx context.Context) error {
 	path := t.env.Stores.GlobalDir(t.sub.Name)
 	for try := 0; ; try++ {
@@ -82,7 +82,8 @@ func (t *Table) openStore(def *plan.Store) error {
 	return nil
 }
 
-// header returns the header of a global store. The store holds all partitions, so the header has no position.
+// header returns the header of a global store, which identifies its topic and format. The header has no read position,
+// because the store holds all partitions. The positions are kept in a separate store, the checkpoint.
 func (t *Table) header(s statestore.Core) statestore.Header {
 	return statestore.Header{
 		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: t.sub.Name, Partition: -1,

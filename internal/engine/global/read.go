@@ -103,8 +103,8 @@ func (t *Table) restartPartition(ctx context.Context, p *partition, cause string
 	return nil
 }
 
-// read applies the records of r to the stores, and closes r. After an error the partition is either restarted or not
-// read again.
+// read applies the records of r to the stores, and closes r. After an error, the caller must either rewind the
+// partition with restartPartition or stop reading it.
 func (t *Table) read(ctx context.Context, p *partition, r *taskstore.ReadAhead) error {
 	defer r.Close()
 	for end := p.end.Load(); p.position.Load() < end; {
@@ -173,7 +173,8 @@ func (b *boundedReader) Next(ctx context.Context) (recs []plan.Raw, _ kafkaio.Po
 // checksAtOnce is how many logs are checked concurrently. Each check takes a few round trips.
 const checksAtOnce = 16
 
-// checkAll checks several logs concurrently. It returns the cause from each check, and the first error.
+// checkAll calls the function check for several logs concurrently. It returns each log's cause, which says why the log
+// no longer matches the stores or is "", and the first error.
 func checkAll[L any](ctx context.Context, logs []L, check func(context.Context, L) (cause string, err error)) ([]string, error) {
 	causes := make([]string, len(logs))
 	return causes, parallel.UntilError(ctx, len(logs), checksAtOnce, func(ctx context.Context, i int) (err error) {

@@ -19,8 +19,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A round begins when fetched records wait for one, and otherwise after pollInterval. Rounds are at least roundGap
-// apart: each costs one request per partition with new records, so a steady flow would otherwise keep a CPU busy.
+// A round reads the table's topic up to its current end. A round begins when a task has fetched records that must wait
+// for the table (see Wake), and otherwise after pollInterval. Rounds are at least roundGap apart. Each costs one
+// request per partition with new records, so a steady flow would otherwise keep a CPU busy.
 const (
 	pollInterval = 100 * time.Millisecond
 	roundGap     = 20 * time.Millisecond
@@ -40,7 +41,8 @@ type Env struct {
 	Report func(*task.RecordError)
 	// Output returns the output that writes dead letters to a destination.
 	Output func(func() kafkaio.Producer, *kafkaio.Dest) plan.Output
-	// Witness receives a record that was read from a topic without an id, by which a recreated topic can be detected.
+	// Witness receives the offset and checksum of a record that was read from a topic without a topic id. With these,
+	// the instance can later detect that the topic was deleted and recreated.
 	Witness func(kafkaio.Partition, topicidentity.Record)
 	// BeginRound is called before each round of Run. The function that it returns is called if the round succeeds.
 	BeginRound func() (done func())
@@ -53,7 +55,7 @@ type Table struct {
 	cluster kafkaio.Cluster
 	log     *slog.Logger
 	sub     *plan.Sub
-	wake    chan struct{} // capacity 1: fetched records wait for a round
+	wake    chan struct{} // capacity 1; Wake sends to it
 
 	task      *task.Task
 	db        statestore.DB
@@ -126,11 +128,11 @@ func (t *Table) topic() kafkaio.Topic { return t.env.Stores.Topics().Topics[t.su
 type partition struct {
 	kafkaio.Partition
 	position, end atomic.Int64
-	reader        kafkaio.Reader       // at position; reused until an error, since a new one must find the leader
+	reader        kafkaio.Reader       // reads from position on; kept, since a new one must find the leader
 	epoch         int32                // leader epoch of the last record read
 	checkedEpoch  int32                // the leader's epoch when its log was last checked for truncation
 	last          topicidentity.Record // identifies the last record read, if the topic has no id
-	truncated     bool                 // it was read again from the start, so the stores may have rows that the log has lost
+	truncated     bool                 // the log was truncated, so the stores may have rows that it has lost
 }
 
 // addPartitions adds the partitions that the topic has gained. They are read from offset 0.
@@ -186,7 +188,8 @@ func (t *Table) apply(recs []plan.Raw) error {
 	return t.commit()
 }
 
-// punctuate runs the wall-clock punctuations that are due, such as an expiry's search for rows without a timer.
+// punctuate runs the wall-clock timers that are due. For example, a table whose rows expire uses one to find rows for
+// which no expiry is scheduled.
 func (t *Table) punctuate() error {
 	ran, err := t.task.Punctuate(time.Now().UnixMilli())
 	if err != nil || !ran {

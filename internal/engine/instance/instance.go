@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package instance is the inside of a processor.App, as queries and the console need it.
+// Package instance holds the internals of a processor.App, so that packages query and console can reach them.
 package instance
 
 import (
@@ -45,7 +45,8 @@ func (i *Instance) Go(f func(ctx context.Context)) bool {
 	return true
 }
 
-// Stop cancels the goroutines of Go, waits for them, and closes the idle connections to the other instances.
+// Stop cancels the goroutines that the method Go has started, and waits for them. It then closes the idle connections
+// to the other instances.
 func (i *Instance) Stop() {
 	i.mu.Lock()
 	i.cancel()

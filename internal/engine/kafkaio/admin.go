@@ -165,8 +165,7 @@ func (k *Kafka) TopicConfigs(ctx context.Context, topics, keys []string) (map[st
 	return found, nil
 }
 
-// Hidden reports whether a result of TopicConfigs lacks a topic's configs because the client has no permission to read
-// them.
+// Hidden reports whether found, a result of TopicConfigs, lacks a topic's configs because the client may not read them.
 func Hidden(found map[string]map[string]string, topic string) bool {
 	configs, ok := found[topic]
 	return ok && configs == nil

@@ -71,8 +71,8 @@ func (b *balancer) own(parts []Partition, owned bool) {
 }
 
 // standing returns the member's id and generation, and whether it still owns its partitions: see [core.Core.Stands].
-// franz-go does not track the latter. If a join fails with UNKNOWN_MEMBER_ID, it joins under a new id and keeps the
-// partitions.
+// franz-go cannot be trusted on the ownership. If a join fails with UNKNOWN_MEMBER_ID, franz-go joins under a new id
+// and keeps the partitions, although other members may have owned them in between.
 func (b *balancer) standing() (id string, generation int32, stands bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -15,8 +15,8 @@ type budget struct {
 
 func newBudget(limit int64) *budget { return &budget{limit: limit, quit: make(chan struct{})} }
 
-// take waits until n more bytes fit. If the budget is unused, any n fits, so a record larger than the limit is sent
-// alone.
+// take waits until n more bytes fit, and reserves them. While nothing is reserved, any n fits, so a record larger than
+// the limit is sent alone.
 func (b *budget) take(n int64, closed <-chan struct{}) error {
 	for {
 		b.mu.Lock()
@@ -40,7 +40,7 @@ func (b *budget) take(n int64, closed <-chan struct{}) error {
 	}
 }
 
-// try is take without waiting.
+// try is like take, but returns false instead of waiting.
 func (b *budget) try(n int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

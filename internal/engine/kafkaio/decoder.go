@@ -17,19 +17,21 @@ import (
 // A decoder decodes the record batches of fetch responses.
 type decoder struct {
 	codecs    decompress.Codecs
-	unpackers batch.Unpackers // supplies pooled memory if codecs uses it as its pool
-	piece     int             // see [MemberConfig.Piece]
+	unpackers batch.Unpackers // pooled memory for decompressed batches; codecs uses it only if the client has option()
+	piece     int             // the most records to decode in advance: see [MemberConfig.Piece]
 }
 
-// option returns the option that a client needs before it is passed to follow.
+// option returns the client option that makes decompression use the decoder's memory pool. The client that is passed to
+// the method follow must have been created with it.
 func (d *decoder) option() kgo.Opt { return kgo.WithPools(&d.unpackers) }
 
 // follow makes the decoder use the client's decompression options.
 func (d *decoder) follow(client *kgo.Client) { d.codecs = decompress.Of(client) }
 
-// decode decodes the batches of one partition in a fetch response, from an offset on. If valid batches precede a
-// corrupt one, they are returned without an error, and the next fetch reports it. The same applies to a batch whose
-// decompression fetch postpones. fetch and buffer belong to the whole response; buffer may be nil.
+// decode decodes the batches of one partition in a fetch response, from an offset on. If a batch is corrupt, decode
+// returns the valid batches before it without an error, and the next fetch reports the corrupt one. decode likewise
+// stops without an error at a batch for which decompression returns [decompress.ErrPostponed]. The arguments fetch and
+// buffer are shared by all partitions of the response; buffer may be nil.
 func (d *decoder) decode(fetch *decompress.Fetch, p Partition, offset int64, rp *kmsg.FetchResponseTopicPartition, buffer *batch.FetchBuffer) (batch.Fetched, error) {
 	unpacker := d.unpackers.For(fetch, len(rp.RecordBatches))
 	got, err := batch.Begin(rp.RecordBatches, offset, rp.AbortedTransactions, unpacker, d.piece)

@@ -38,7 +38,7 @@ type Dest struct {
 	queues   []*accumulator.PartitionQueue // by partition; a single queue if Num is set
 	sticky   int32                         // the partition for records without a key, until its batch is full
 	streak   streak
-	most     int // the arguments of InBursts
+	most     int // most and other are the arguments of InBursts
 	other    plan.Output
 }
 
@@ -50,8 +50,8 @@ func NewDest(topic string, partition int32) *Dest {
 	return d
 }
 
-// LeaveProducer must be called before another goroutine appends to d with another producer. All records of d must be
-// acknowledged.
+// LeaveProducer detaches d from its producer. It must be called before another goroutine appends to d with another
+// producer. All records of d must be acknowledged by then.
 func (d *Dest) LeaveProducer() { d.setProducer(nil) }
 
 // setProducer sets the producer and drops the state cached for the previous one.
@@ -78,9 +78,9 @@ func (d *Dest) setLeaders(leaders *fetchstate.TopicLeaders) {
 // destination with a fixed partition. It is safe for concurrent use.
 func (d *Dest) Last() int64 { return d.last.Load() }
 
-// Acked records an acknowledged offset. It is exported for other implementations of [Producer]. An offset of -1, which
-// a broker returns for a duplicate batch, leaves Last unchanged. That is safe, because a position that lags only causes
-// a replay.
+// Acked records an acknowledged offset. It is exported for other implementations of [Producer]. A broker returns the
+// offset -1 for a duplicate batch, and Last then stays unchanged. That is safe: if Last is too low, a restore only
+// replays some changelog records again.
 func (d *Dest) Acked(offset int64) {
 	if d.Num != AnyPartition && offset >= 0 {
 		d.last.Store(offset)

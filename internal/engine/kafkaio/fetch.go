@@ -40,11 +40,11 @@ func (f *fetcher) request(ctx context.Context, session *fetchstate.Session, r *f
 	}
 }
 
-// fetch sends a Fetch request. It also measures how much the batches expand when they are decoded.
+// fetch sends a Fetch request. It also measures how much memory the batches take once decoded, to size later requests.
 func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *fetchstate.Session, r *fetchstate.Request) ([]*fetchstate.Result, error) {
 	all, part := f.size.bounds()
 	if r.Bound(part, f.size.maxPart) && f.room != nil {
-		all = f.size.within(f.room()/2, part, all) // half, because the previous response may not be polled yet
+		all = f.size.within(f.room()/2, part, all) // half the free memory: the previous response may still need the rest
 	}
 	req := session.Request(r, part)
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(r.Wait(f.maxWait).Milliseconds()), f.minWant, all
@@ -64,8 +64,8 @@ func (f *fetcher) fetch(ctx context.Context, broker *kgo.Broker, session *fetchs
 	})
 }
 
-// send sends a fetch and returns the response in a pooled buffer. If a user's hook counts the client's bytes, it goes
-// through franz-go instead, and the buffer is nil.
+// send sends a Fetch request and reads the response into a pooled buffer, bypassing franz-go's I/O. If the user has
+// installed a hook that counts the client's bytes, the request goes through franz-go, and the returned buffer is nil.
 func (f *fetcher) send(ctx context.Context, broker *kgo.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, *batch.FetchBuffer, error) {
 	if f.counted {
 		resp, err := zerocopy.FetchBy(ctx, broker.Request, req)

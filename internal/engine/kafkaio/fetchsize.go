@@ -30,7 +30,7 @@ const (
 
 func newExpansion() expansion { return expansion{firstExpansion * firstBytes, firstBytes} }
 
-// add records that fetched bytes took memory bytes after decoding.
+// add records a measurement: a number of fetched bytes, and the memory that they took after decoding.
 func (g *expansion) add(fetched, memory int) {
 	g.memory += float64(memory)
 	g.fetched += float64(fetched)
@@ -40,8 +40,8 @@ func (g *expansion) add(fetched, memory int) {
 	}
 }
 
-// bytes returns how many bytes to fetch so that they take at most memory bytes after decoding, clamped to between least
-// and most. A memory of 0 means no limit.
+// bytes returns how many bytes to fetch so that the decoded records fit into the given memory. The result is clamped to
+// [least, most]. A memory of 0 means no limit.
 func (g *expansion) bytes(memory int64, least, most int32) int32 {
 	if memory <= 0 {
 		return most
@@ -57,11 +57,11 @@ type fetchSize struct {
 
 	mu              sync.Mutex
 	expansion       expansion
-	client          *kgo.Client // nil before use
+	client          *kgo.Client // nil until the method use is called
 	maxAll, maxPart int32       // the client's configured limits on fetched bytes
 }
 
-// newFetchSize returns a fetchSize with the given memory limits. The caller must call use.
+// newFetchSize returns a fetchSize with the given memory limits. The caller must then call the method use.
 func newFetchSize(all, part int64) *fetchSize {
 	return &fetchSize{all: all, part: part, expansion: newExpansion()}
 }
@@ -81,7 +81,7 @@ func (s *fetchSize) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m 
 	s.add(recordbatch.HeaderSize+m.CompressedBytes, m.UncompressedBytes+clientRecord*m.NumRecords)
 }
 
-// add records that fetched bytes took memory bytes after decoding.
+// add records a measurement: a number of fetched bytes, and the memory that they took after decoding.
 func (s *fetchSize) add(fetched, memory int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,14 +91,15 @@ func (s *fetchSize) add(fetched, memory int) {
 	}
 }
 
-// bounds returns how many bytes to request from a broker in total, and per partition. It must be called after use.
+// bounds returns how many bytes to request from a broker in total, and per partition. The client must have been set.
 func (s *fetchSize) bounds() (all, part int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.now()
 }
 
-// within returns how many bytes to fetch so that they take at most memory bytes, clamped to between least and most.
+// within returns how many bytes to fetch so that the decoded records fit into the given memory. The result is clamped
+// to [least, most].
 func (s *fetchSize) within(memory int64, least, most int32) int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

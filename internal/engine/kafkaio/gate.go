@@ -4,8 +4,8 @@ package kafkaio
 
 import "sync"
 
-// A gate makes rebalance handlers and polled batches mutually exclusive. A handler waits until the polled batches are
-// delivered, and a poll waits while any handler runs or waits.
+// A gate keeps a rebalance handler from running between a poll and the delivery of the polled batches to their tasks. A
+// handler waits until the batches are delivered, and a poll waits while any handler runs or waits.
 type gate struct {
 	mu       sync.Mutex
 	changed  sync.Cond
@@ -20,7 +20,8 @@ func newGate() *gate {
 	return g
 }
 
-// poll blocks handlers until delivered is called. It returns false if they were already blocked.
+// poll closes the gate to handlers until the method delivered is called. It returns false if the gate was already
+// closed.
 func (g *gate) poll() (first bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

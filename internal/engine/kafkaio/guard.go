@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// guard wraps the connections of all clients, and blocks writes of records and offsets while the member's lease has
-// expired.
+// guard wraps the connections of all clients. It blocks writes of records and offsets while the member's lease is
+// expired, that is, while the group may have given the member's partitions to another instance.
 type guard struct {
 	dial      watchdog.Dialer
 	hold      func() bool // reports whether writes are blocked now
@@ -107,11 +107,12 @@ func writes(b []byte) bool {
 
 func requestKey(b []byte) kmsg.Key { return kmsg.Key(binary.BigEndian.Uint16(b[4:])) }
 
-// errCommitHeld fails franz-go's commit, and the member retries it. franz-go must not retry by itself: it does not join
-// the group while it commits, and without a join the membership may never be confirmed.
+// errCommitHeld is the error for a blocked offset commit. Unlike heldError, it makes franz-go give up, and the member
+// retries the commit itself. franz-go does not rejoin the group while it retries a commit, and without a rejoin the
+// lease might never be renewed.
 var errCommitHeld = errors.New("commit held back until the group confirms the membership")
 
-// heldError makes franz-go retry the request later.
+// heldError is the error for other blocked writes. It is temporary, so franz-go retries the request later.
 type heldError struct{}
 
 var errHeld = heldError{}

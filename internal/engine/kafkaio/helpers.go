@@ -38,7 +38,7 @@ func Each(ctx context.Context, r Reader, fn func(*plan.Raw) error) error {
 
 // Last returns the last record in a range of a log, or nil if the range has none.
 func Last(ctx context.Context, c Cluster, p Partition, id [16]byte, have Range) (last *plan.Raw, err error) {
-	for back := int64(1); ; back *= 8 { // markers and compaction leave gaps
+	for back := int64(1); ; back *= 8 { // look ever further back, since transaction markers and compaction leave gaps
 		from := max(have.Start, have.End-back)
 		err = Each(ctx, c.Read(p, id, from, have.End), func(r *plan.Raw) error { last = r; return nil })
 		if err != nil || last != nil || from == have.Start {

@@ -46,9 +46,9 @@ func (s *leaders) of(topic string) *fetchstate.TopicLeaders {
 	return s.known[topic]
 }
 
-// ask returns leaders of a topic that are newer than have, which the caller has found to be wrong or old. have is nil
-// if the caller has none. Concurrent callers share a response, and one request refreshes all cached topics. If create
-// is set, the broker may create the topic.
+// ask looks up the leaders of a topic. The argument have holds the leaders that the caller has found to be wrong or
+// old, or is nil. The result is newer than those. Concurrent callers share a response, and one request refreshes all
+// cached topics. If create is set, the broker may create the topic.
 //
 // ask waits until a broker is reachable. The error is the context's, or the broker's error for the topic.
 func (s *leaders) ask(ctx context.Context, topic string, have *fetchstate.TopicLeaders, create bool) (*fetchstate.TopicLeaders, error) {

@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// recordConsumer is the consumer of the fallback path, in which franz-go fetches and decodes the records.
+// recordConsumer is the consumer of the fallback path, in which franz-go fetches and decodes the records. Normally this
+// package does both itself; the package comment says when it falls back.
 type recordConsumer struct {
 	size         *fetchSize
 	onOutOfRange func(ctx context.Context, p Partition, at Position) (Position, error) // chooses a new position for an offset that is out of range
@@ -137,8 +138,8 @@ func (r *recordConsumer) seek(to map[Partition]int64) {
 // stop does nothing, because closing the client is enough.
 func (r *recordConsumer) stop() {}
 
-// wait releases the last poll, which the client makes when it closes. If that poll returned anything, it would block a
-// goroutine that the client has started to leave the group once more.
+// wait allows rebalances after the last poll, which the client makes itself when it closes. If that poll has returned
+// anything, it blocks rebalances. The client's goroutine that leaves the group would then never end.
 func (r *recordConsumer) wait() { r.delivered() }
 
 func batchOf(topic string, p *kgo.FetchPartition) Batch {

@@ -22,14 +22,15 @@ import (
 // reassigned to another member.
 var ErrGivenAway = errors.New("partitions of the transaction were given to another instance")
 
-// commitWithin adds offsets to a transaction. The member must still own all their partitions. Otherwise the transaction
-// holds results that another instance will produce too, and omitting an offset would commit those results without their
-// input.
+// commitWithin adds offsets to a transaction. It fails with ErrGivenAway unless the member still owns all their
+// partitions. Leaving out the offset of a lost partition would not be enough: the transaction holds results of that
+// partition, and its new owner will produce the same results again.
 func (m *member) commitWithin(ctx context.Context, t *transactions, p batch.Producer, offsets map[Partition]Position) error {
 	defer m.kafka.logIfSlow(t.id, "the group's coordinator to take its offsets")()
 	offsets = maps.Clone(offsets)
 	m.mu.Lock()
-	maps.DeleteFunc(offsets, func(p Partition, _ Position) bool { return !slices.Contains(m.topics, p.Topic) }) // deleted topics
+	// Drop the offsets of deleted topics.
+	maps.DeleteFunc(offsets, func(p Partition, _ Position) bool { return !slices.Contains(m.topics, p.Topic) })
 	m.mu.Unlock()
 	mine := m.group.commit(offsets)
 	if t.client.announces {
@@ -47,7 +48,9 @@ func (m *member) commitWithin(ctx context.Context, t *transactions, p batch.Prod
 
 func (m *member) commitChunkWithin(ctx context.Context, t *transactions, p batch.Producer, mine *core.Commit, offsets map[Partition]Position) error {
 	for try := 1; len(offsets) > 0; try++ {
-		id, generation, _ := m.group.standing() // read before the ownership check: a later generation may not own the partitions
+		// Read the generation first. If it were read after the ownership check, it could be a later generation, in
+		// which the member no longer owns the partitions.
+		id, generation, _ := m.group.standing()
 		if !m.owns(mine, offsets) {
 			return ErrGivenAway
 		}
@@ -85,7 +88,8 @@ func (m *member) owns(mine *core.Commit, offsets map[Partition]Position) bool {
 	return true
 }
 
-// sendWithin sends a TxnOffsetCommit request. Its results mean the same as the results of commit.
+// sendWithin sends a TxnOffsetCommit request. again reports that some offsets must be retried, and unknown lists the
+// topics that the coordinator does not know.
 func (m *member) sendWithin(ctx context.Context, t *transactions, p batch.Producer, id string, generation int32, offsets map[Partition]Position) (again bool, unknown []string, _ error) {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.id, m.kafka.cfg.Group, p.ID, p.Epoch

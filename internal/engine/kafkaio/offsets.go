@@ -47,7 +47,7 @@ func (k *Kafka) fetchOffsets(ctx context.Context, parts []Partition, stable bool
 		g.Topics = append(g.Topics, gt)
 		req.Topics = append(req.Topics, t)
 	}
-	req.Groups = append(req.Groups, g) // both forms are filled in; franz-go sends the one that the broker supports
+	req.Groups = append(req.Groups, g) // req has the pre-v8 fields too; franz-go sends what the broker supports
 	resp, err := req.RequestWith(ctx, requestor{k.main})
 	if err != nil {
 		return nil, fmt.Errorf("fetch committed offsets: %w", err)
@@ -114,7 +114,7 @@ func (k *Kafka) Since(ctx context.Context, p Partition, ms int64) (Position, err
 	return found[p], err
 }
 
-// begin is the default of MemberConfig.Begin.
+// begin is the default of MemberConfig.Begin. It returns each partition's committed offset, or else its log start.
 func (k *Kafka) begin(ctx context.Context, parts []Partition) map[Partition]Position {
 	for try := 1; ; try++ {
 		at, err := k.Committed(ctx, parts)
@@ -129,7 +129,7 @@ func (k *Kafka) begin(ctx context.Context, parts []Partition) map[Partition]Posi
 	}
 }
 
-// start is the default of MemberConfig.Gone.
+// start is the default of MemberConfig.Gone, which replaces an offset that is out of range. It returns the log start.
 func (k *Kafka) start(ctx context.Context, p Partition, _ Position) (Position, error) {
 	found, err := k.listOffsets(ctx, []Partition{p}, -2)
 	return Position{Offset: found[p].Offset, Epoch: -1}, err

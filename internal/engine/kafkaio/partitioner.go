@@ -48,7 +48,8 @@ func (t *topicPartitioner) Partition(r *kgo.Record, n int) int {
 	case r.Partition >= 0:
 		return int(r.Partition)
 	case r.Key != nil:
-		return int(PartitionFor(r.Key[:max(0, len(r.Key)-int(r.LeaderEpoch))], int32(n))) // see recordProducer.Append
+		// recordProducer.Append passes Dest.KeySuffix, the number of key bytes to ignore, in the field LeaderEpoch.
+		return int(PartitionFor(r.Key[:max(0, len(r.Key)-int(r.LeaderEpoch))], int32(n)))
 	}
 	return t.sticky.Partition(r, n)
 }

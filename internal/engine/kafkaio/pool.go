@@ -16,9 +16,10 @@ import (
 // maxPooled limits the clients of a pool, and so the producing connections to each broker.
 const maxPooled = 8
 
-// A pool lends franz-go clients to producers. A client has one producing connection per broker, and a broker handles
-// one request of a connection at a time, so producers that share a client wait for each other. The clients do nothing
-// but produce, because a blocked write delays all of a client's requests to that broker, including fetches.
+// A pool lends franz-go clients to producers. Producers that share a client wait for each other, because a client has
+// one producing connection per broker, and a broker handles one request of a connection at a time. So the pool has
+// several clients. They are used only for producing, because a blocked write delays all of a client's requests to that
+// broker, including fetches.
 type pool struct {
 	options []kgo.Opt // in addition to the common options
 
@@ -47,8 +48,8 @@ func (p *pool) borrow(ctx context.Context, k *Kafka) (*kgo.Client, error) {
 	return p.clients[i], nil
 }
 
-// seeds returns the seed addresses for a new client: the cluster's current brokers first, and then the configured ones,
-// which may have been removed since Open.
+// seeds returns the seed addresses for a new client. The cluster's current brokers come first, because the configured
+// ones may have left the cluster since Open.
 func (k *Kafka) seeds(ctx context.Context) ([]string, error) {
 	resp, err := k.cluster(ctx)
 	if err != nil {

@@ -8,12 +8,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A burst is the state of a [batchProducer] between BeginBurst and EndBurst. Only the appending goroutine uses it. That
-// goroutine borrows the producer's credit and the batches that it has appended to, so that further records need no
-// lock.
+// A burst is the state of a [batchProducer] between BeginBurst and EndBurst, when one goroutine appends many records
+// without locking for each. Only that goroutine uses the burst. It borrows the batches that it has appended to, and the
+// producer's credit: the bytes that the producer has reserved from the shared memory budget and not used yet.
 type burst struct {
 	on     bool
-	taken  int64 // the borrowed credit; the window does not yet count the spent part
+	taken  int64 // the borrowed credit; returnCredit adds the spent part to the producer's unacknowledged bytes
 	credit int64 // the unspent part of taken
 }
 
@@ -28,9 +28,10 @@ func (l *batchProducer) EndBurst() {
 	}
 }
 
-// InBursts returns the fast path for appending to d, which bypasses the [Producer] interface. The fast path takes a
-// record of at most most bytes if the current burst has borrowed its batch. It passes all other records to other, which
-// must call [Producer.Append]. A destination has one fast path, so a later call replaces the earlier one.
+// InBursts returns the fast path for appending to d, which bypasses the [Producer] interface. The fast path appends a
+// record itself if the record's size in bytes does not exceed the argument most, and the current burst has borrowed the
+// record's batch. It passes any other record to the function other, which must call [Producer.Append]. A destination
+// has one fast path, so a later call of InBursts replaces the earlier one.
 //
 // InBursts must not be inlined, because the calls in its closure would then not be inlined.
 //
@@ -68,9 +69,10 @@ func (d *Dest) InBursts(most int, other plan.Output) plan.Output {
 	}
 }
 
-// A streak counts the consecutive records of a destination that went to the same queue, as all do if their keys stay in
-// the input's partition. During a long streak, branch prediction lets the CPU write to that queue's batch while it is
-// still hashing the key.
+// A streak counts the consecutive records of a destination that went to the same partition queue. Streaks are long if a
+// task writes keys that hash to the partition number that it reads. During a long streak, the fast path guesses that
+// the queue is the same again. Branch prediction then lets the CPU write to the batch while it is still hashing the
+// key.
 type streak struct {
 	queue  *accumulator.PartitionQueue
 	index  int32 // in Dest.queues
@@ -100,7 +102,7 @@ func (l *batchProducer) returnCredit() {
 	l.burst.taken, l.burst.credit = 0, 0
 }
 
-// reclaim returns the borrowed batches and credit, so that the batches can be sent, or dropped if the producer has
+// reclaim ends the burst's loan of batches and credit. The batches can then be sent, or are dropped if the producer has
 // failed in the meantime.
 func (l *batchProducer) reclaim() {
 	l.mu.Lock()

@@ -16,14 +16,15 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// recordProducer is the [Producer] of the fallback path. It has its own franz-go client, so closing it drops its unsent
-// records without affecting other producers. Records and their bytes are stored in slabs. A slab is reused once all its
-// records are acknowledged, so in the steady state Append allocates nothing.
+// recordProducer is the [Producer] of the fallback path, in which franz-go builds and sends the batches. It has its own
+// franz-go client, so closing it drops its unsent records without affecting other producers. Records and their bytes
+// are stored in slabs. A slab is reused once all its records are acknowledged, so in the steady state Append allocates
+// nothing.
 type recordProducer struct {
 	client *kgo.Client
 	budget *budget
-	cur    *slab                 // being filled; nil at the start and after a barrier
-	acks   *accumulator.AckGroup // the records since the last barrier
+	cur    *slab                 // being filled; nil at the start and after a call of Barrier
+	acks   *accumulator.AckGroup // counts the records since the last call of Barrier
 	names  [16]string            // the most recent header names, by position
 
 	closed chan struct{}

@@ -16,12 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// unreachableAfter is how long no broker must have responded before a failure counts as all brokers being unreachable.
+// unreachableAfter is how long all brokers must have been silent before a failure marks them as unreachable.
 const unreachableAfter = 2 * time.Second
 
 // reachability tracks whether any broker is reachable. It is a hook of all clients of a [Kafka]. The brokers count as
-// unreachable once a connection attempt or a request has failed and none has responded for unreachableAfter, and as
-// reachable again with the next response. An open connection proves nothing, because a dead one fails only when it is
+// unreachable when a connection attempt or a request fails and no broker has responded for unreachableAfter. The next
+// response makes them reachable again. An open connection proves nothing, because a dead one fails only when it is
 // used.
 type reachability struct {
 	changed   func(cause error)
@@ -46,7 +46,7 @@ func (r *reachability) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _
 		r.failed(fmt.Errorf("the broker closes connections instead of responding: it may require SASL or TLS, or be stopping: %w", err))
 	case err != nil:
 	case key == kmsg.ApiVersions.Int16(), key == kmsg.SASLHandshake.Int16(), key == kmsg.SASLAuthenticate.Int16():
-		// a broker responds to these even if it rejects the client afterwards
+		// These responses prove nothing: a broker sends them even to a client that it then rejects.
 	default:
 		r.ok()
 	}
@@ -72,7 +72,8 @@ func (r *reachability) ok() {
 	}
 }
 
-// set updates the state and reports a change. It calls changed under the lock, so that changes are reported in order.
+// set updates the state. If the state changes, set calls r.changed under the lock, so that changes are reported in
+// order.
 func (r *reachability) set(cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

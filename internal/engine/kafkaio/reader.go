@@ -145,8 +145,8 @@ func (r *reader) take(rp *kmsg.FetchResponseTopicPartition) ([]plan.Raw, error) 
 	return recs, nil
 }
 
-// findLeader sets the leader. It reuses a recent lookup by another reader, because a lookup covers all partitions of
-// the topic.
+// findLeader sets r.leader. It reuses a recent lookup by another reader if there is one, since each lookup covers all
+// partitions of the topic.
 func (r *reader) findLeader(ctx context.Context) (err error) {
 	known := r.leaders.of(r.part.Topic)
 	if known == nil || r.failed > 0 || time.Since(known.Asked) > sharedLeaders {

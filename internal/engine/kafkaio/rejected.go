@@ -32,9 +32,9 @@ func isTooLarge(err error) bool {
 	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
 }
 
-// isolateRejected finds the records of a batch that the broker rejects. If the broker names them (KIP-467), their
-// destinations decide whether the producer fails, and the other records are sent again. Otherwise the two halves of the
-// batch are sent again, until a batch with a single record is rejected.
+// isolateRejected finds out which records made the broker reject a batch. If the broker names them (KIP-467), each goes
+// to the OnReject of its [Dest], which decides whether the producer fails. The other records are sent again. If the
+// broker names none, the two halves of the batch are sent separately, and so on until a single record is rejected.
 func (l *batchProducer) isolateRejected(b *accumulator.Batch, err error, rp *kmsg.ProduceResponseTopicPartition) outcome {
 	named := rp.ErrorRecords
 	items, derr := b.Records()

@@ -24,7 +24,7 @@ var (
 // wait sleeps before retry n. It returns the context's error if the context ends first.
 func wait(ctx context.Context, n int) error { return retryBackoff.Wait(ctx, n) }
 
-// retrying calls ask until it succeeds or returns an error that is not retriable.
+// retrying calls the function ask until it succeeds or returns an error that is not retriable.
 func retrying(ctx context.Context, ask func() error) error {
 	for try := 1; ; try++ {
 		if err := ask(); !kerr.IsRetriable(err) {

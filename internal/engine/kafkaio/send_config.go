@@ -21,8 +21,8 @@ type sendConfig struct {
 	counted    bool                     // a hook counts the bytes of requests
 }
 
-// newSendConfig reads the client's producer options. needs names an option that requires the fallback path, or is "" if
-// there is none.
+// newSendConfig reads the client's producer options. If an option works only when franz-go builds the batches (the
+// fallback path), the result needs names that option. Otherwise needs is "".
 func newSendConfig(cl *kgo.Client) (w sendConfig, needs string, err error) {
 	for _, o := range []struct {
 		name   string
@@ -69,7 +69,7 @@ func newSendConfig(cl *kgo.Client) (w sendConfig, needs string, err error) {
 	return w, "", nil
 }
 
-// hooked reports whether a client has a hook for which kind returns true.
+// hooked reports whether the function kind returns true for any hook of a client.
 func hooked(cl *kgo.Client, kind func(kgo.Hook) bool) bool {
 	hooks := reflect.ValueOf(cl.OptValue(kgo.WithHooks)) // its type is not exported
 	for i := range hooks.Len() {

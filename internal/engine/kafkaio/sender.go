@@ -52,7 +52,7 @@ func (l *batchProducer) awaitProducerID() error {
 		}
 	}
 	select {
-	case <-l.wake: // a producer that sends nothing needs no id
+	case <-l.wake: // wait for the first record: a producer that sends nothing needs no id
 	case <-l.ctx.Done():
 	}
 	var err error
@@ -74,7 +74,8 @@ func (l *batchProducer) run() {
 	l.sendAll()
 }
 
-// pool returns the clients that use the request versions which this producer needs.
+// pool returns the pool from which this producer borrows its client. Transactional producers have their own pool, whose
+// clients use other request versions.
 func (l *batchProducer) pool() *pool {
 	if l.txn != nil {
 		return &l.txn.client.pool
@@ -127,8 +128,8 @@ func (l *batchProducer) sendAll() {
 // transaction may or may not be committed. The next producer ends it, and the group's offsets then show the outcome.
 var errOutcomeUnknown = errors.New("the outcome of the transaction is unknown")
 
-// cause returns ErrClosed for an error caused by closing the producer, and marks an error that leaves a transaction's
-// outcome unknown.
+// cause translates an error for the producer's caller. It returns ErrClosed if closing the producer caused err, and
+// adds errOutcomeUnknown if err leaves the outcome of a transaction unknown.
 func (l *batchProducer) cause(err error) error {
 	if l.ctx.Err() != nil || errors.Is(err, kgo.ErrClientClosed) {
 		return ErrClosed
@@ -203,7 +204,7 @@ const (
 	retryLater outcomeKind = iota // send it again after a backoff
 	unsent                        // not sent, but its leader is known now
 	acked                         // acknowledged by the broker
-	rejected                      // rejected because of some of its records; left is sent in its place
+	rejected                      // rejected because of some of its records; outcome.left is sent instead
 	failed                        // failed permanently, which fails the producer
 )
 
@@ -370,7 +371,7 @@ func (l *batchProducer) acknowledged(b *accumulator.Batch, rp *kmsg.ProduceRespo
 	return outcome{kind: acked}
 }
 
-// refresh looks up leaders again if a batch has failed, or if the cached leaders are old.
+// refresh looks up the leaders again if they are old, or if stale is set because a batch has failed.
 func (l *batchProducer) refresh(leaders map[string]*fetchstate.TopicLeaders, stale bool) {
 	if stale {
 		l.client.ForceMetadataRefresh() // the client caches broker addresses itself

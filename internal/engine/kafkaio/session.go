@@ -17,8 +17,9 @@ import (
 	core "github.com/millrace/millrace/internal/engine/kafkaio/member"
 )
 
-// session maintains a member's [core.Lease], and holds back writes while the lease has expired. It sends its own
-// heartbeats, because franz-go does not report the responses to its heartbeats.
+// session maintains a member's [core.Lease]: the period in which the group cannot have reassigned the member's
+// partitions. It holds back writes while the lease is expired. Successful heartbeats extend the lease. The session
+// sends its own, because franz-go does not report the responses to the heartbeats that it sends.
 type session struct {
 	group  *balancer
 	log    *slog.Logger
@@ -27,7 +28,7 @@ type session struct {
 	joins  chan *kgo.Client // capacity 1: receives the group's client after each join
 	ask    chan struct{}    // capacity 1: requests a heartbeat now
 
-	client *kgo.Client   // this group of fields belongs to run
+	client *kgo.Client   // only the goroutine of run uses these three fields
 	every  time.Duration // between heartbeats
 	expiry *time.Timer   // calls expire
 
@@ -102,7 +103,7 @@ func (s *session) beat(ctx context.Context) bool {
 	}
 	var stands bool
 	if req.MemberID, req.Generation, stands = s.group.standing(); !stands {
-		s.invalidate() // a heartbeat under the new id would let the old tasks write
+		s.invalidate() // the member's partitions are gone; renewing the lease would let their tasks write
 		return false
 	}
 	if req.MemberID == "" || req.Generation < 0 {
@@ -140,8 +141,9 @@ func (s *session) beat(ctx context.Context) bool {
 	return left > 0
 }
 
-// expire runs when the lease may have expired, and then aborts the writes in flight. Otherwise data that the kernel has
-// buffered during a network partition would arrive once the partition heals.
+// expire is called by a timer at the end of the lease. Unless the lease has been extended, it aborts the writes in
+// flight. Without the abort, data that the kernel has buffered during a network partition would arrive once the network
+// heals.
 func (s *session) expire() {
 	s.mu.Lock()
 	now := time.Now()
@@ -160,7 +162,7 @@ func (s *session) expire() {
 // end records that the member has lost its partitions.
 func (s *session) end() {
 	s.mu.Lock()
-	s.reportExpiry(time.Now()) // after a suspension, the client may notice the loss before this session checks the clock
+	s.reportExpiry(time.Now()) // the lease may have expired unnoticed while the process was suspended
 	s.lease.End()
 	s.until.Store(nil)
 	s.wake()
@@ -176,7 +178,8 @@ func (s *session) wake() {
 	}
 }
 
-// hold returns nil if the member may write. Otherwise it returns a channel that is closed when that may have changed.
+// hold returns nil if the member may write. Otherwise it returns a channel that is closed when the caller should check
+// again.
 func (s *session) hold() <-chan struct{} {
 	if s == nil {
 		return nil // not a member, so there is no next owner whose data could be overwritten
@@ -195,7 +198,8 @@ func (s *session) hold() <-chan struct{} {
 	return s.changed
 }
 
-// await waits if the member may not write, until that may have changed. It reports whether it waited.
+// await returns at once if the member may write. Otherwise it waits until the caller should check again, and reports
+// that it has waited.
 func (s *session) await(ctx context.Context) (waited bool, _ error) {
 	held := s.hold()
 	if held == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// slowJoin is how long the first join may take before the log reports what it waits for. Live members rejoin at their
-// next heartbeat, which is sooner.
+// slowJoin is how long the first join may take before the log reports which members the group is waiting for. A normal
+// join is faster, because live members rejoin at their next heartbeat.
 const slowJoin = 5 * time.Second
 
 // logSlowJoin logs the members that the group is waiting for, if the first join takes long.

@@ -21,7 +21,7 @@ import (
 
 // A txnClient sends transactional requests, in the versions that match the cluster's transaction version.
 type txnClient struct {
-	kafka *kgo.Client // not embedded: the atomic.Pointer to a txnClient would make each program compile all its methods
+	kafka *kgo.Client // not embedded, because each program would then compile all its methods for atomic.Pointer
 	pool  pool        // clients for transactional producers
 	// announces is set for clusters with transaction version 0 or 1. There, partitions must be added to a transaction
 	// before they are written, and a producer keeps its epoch. From version 2 on (KIP-890), writing adds the
@@ -84,7 +84,7 @@ func supportsVersion2(versions *kversion.Versions) bool {
 	return true
 }
 
-// capVersions lowers the maximum request versions to the limits that most returns.
+// capVersions lowers the maximum version of each request to the limit that the function most returns for its key.
 func capVersions(versions *kversion.Versions, most func(key int16) (int16, bool)) {
 	versions.EachMaxKeyVersion(func(key, now int16) {
 		if limit, ok := most(key); ok && limit < now {
@@ -107,7 +107,7 @@ func retryTxn(ctx context.Context, err error, n int) bool {
 // slowCoordinator is how long a transaction waits for a coordinator before a warning is logged.
 const slowCoordinator = 10 * time.Second
 
-// logIfSlow logs a warning after slowCoordinator, unless stop is called first.
+// logIfSlow logs a warning after slowCoordinator, unless the returned function stop is called first.
 func (k *Kafka) logIfSlow(id, waitsFor string) (stop func() bool) {
 	return time.AfterFunc(slowCoordinator, func() {
 		k.cfg.Log.Warn("a transaction waits for "+waitsFor, "transactional_id", id, "waited", slowCoordinator)

@@ -19,7 +19,8 @@ func (k *Kafka) Find(ctx context.Context, p Partition, offset int64) (topicident
 	}
 }
 
-// WitnessOf returns the fingerprint of a record, by which [Cluster.Find] can later recognize the topic.
+// WitnessOf returns the offset and checksum of a record. If [Cluster.Find] later finds a different record at that
+// offset, the topic was recreated or truncated.
 func WitnessOf(r *plan.Raw) topicidentity.Record {
 	return topicidentity.Of(r.Offset, r.Timestamp, r.Key, r.Value, r.Headers)
 }

@@ -32,10 +32,11 @@ type Layout struct {
 	Past
 }
 
-// A Past holds what earlier rescales have recorded. It is preserved across starts.
+// A Past holds what earlier rescales (changes of the partition counts) have recorded. It is preserved across starts.
 type Past struct {
 	Partitioner partitioning.Partitioner `json:"partitioner,omitempty"` // the partitioner that the inputs' producers use
-	// Grown has, by input topic, the offsets before which records were partitioned with an earlier partition count.
+	// Grown has, by input topic and partition, the offset before which records were partitioned with an earlier
+	// partition count.
 	Grown map[string][]int64 `json:"grown,omitempty"`
 }
 
@@ -56,7 +57,8 @@ type Store struct {
 	Place     Place     `json:"place"`
 }
 
-// A Place describes how keys are partitioned: like the keys of the source topic Like, ignoring their last Suffix bytes.
+// A Place describes how the keys of a source or store are partitioned. They are partitioned in the same way as the keys
+// of the topic that Like names, except that the last Suffix bytes of each key are not hashed.
 type Place struct {
 	Like   string `json:"like"`
 	Suffix int    `json:"suffix,omitempty"`
@@ -70,7 +72,7 @@ func (l *Layout) Equal(other *Layout) bool {
 }
 
 // Group returns the sources that are co-partitioned with a topic, including the topic itself. It returns nil if the
-// topic reaches no store.
+// topic's records reach no store.
 func (l *Layout) Group(topic string) []string {
 	for _, g := range l.Groups {
 		if slices.Contains(g, topic) {

@@ -66,8 +66,9 @@ func formatOf(def *plan.Store) plan.RowFormat {
 	return plan.RowFormat(def.Empty().Kind())
 }
 
-// place returns the partitioning of keys with a suffix in the stores that a topic reaches. A window that has passed
-// through a repartition topic was hashed together with its key.
+// place returns the partitioning of a store that a topic feeds. suffix is the number of bytes at the end of the store's
+// keys, such as a window, that the plan does not hash. If the keys have passed through a repartition topic whose sink
+// did hash those bytes, the result has a shorter suffix.
 func (d describer) place(topic string, suffix int) Place {
 	place := Place{topic, suffix}
 	for _, peer := range d.Group(topic) {

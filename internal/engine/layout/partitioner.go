@@ -12,13 +12,13 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Hash maps keys to partitions.
+// A Hash maps keys to partitions. It ignores the last Suffix bytes of a key.
 type Hash struct {
 	By     partitioning.Partitioner
 	Suffix int
 }
 
-// Hash returns the hash for a place.
+// Hash returns the Hash that partitions keys as p describes.
 func (l *Layout) Hash(p Place) Hash {
 	if l.Sources[p.Like].Internal {
 		return Hash{partitioning.Murmur2, p.Suffix}
@@ -33,8 +33,8 @@ func (h Hash) Of(key []byte, n int32) int32 {
 
 var errFound = errors.New("found")
 
-// Stray returns the position of the first record of a reader that is not in its key's partition, out of n. It returns
-// "" if there is none.
+// Stray finds the first record of r whose key does not hash to partition p, given n partitions. It returns the record's
+// position as text, or "" if there is no such record.
 func (h Hash) Stray(ctx context.Context, r kafkaio.Reader, p kafkaio.Partition, n int32) (stray string, err error) {
 	err = kafkaio.Each(ctx, r, func(r *plan.Raw) error {
 		if r.Key == nil || h.Of(r.Key, n) == p.Num {
@@ -49,8 +49,8 @@ func (h Hash) Stray(ctx context.Context, r kafkaio.Reader, p kafkaio.Partition, 
 	return "", err
 }
 
-// Stray returns the position of an unread record of an input that is not in its key's partition, or "" if there is
-// none.
+// Stray finds a record of an input topic that the application has not read yet, and that is not in the partition of its
+// key. It returns the record's position as text, or "" if there is no such record.
 func (l *Layout) Stray(ctx context.Context, c kafkaio.Cluster, input string, t kafkaio.Topic) (string, error) {
 	parts := kafkaio.Partitions(input, t.Partitions)
 	committed, err := c.Committed(ctx, parts)

@@ -12,12 +12,14 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// conclusiveKeys is how many distinct keys must fit a partitioning if the row keys may differ from the record keys.
-// With two partitions, one store in a million has that many by chance.
+// conclusiveKeys is how many distinct keys must fit only the alternative partitioning before that counts as proven.
+// With two partitions, one store in a million has that many by chance. If a store's keys are known to be the record
+// keys, one key is enough.
 const conclusiveKeys = 20
 
-// Placed returns the stores whose rows are partitioned by other rather than as the plan says. It reads their
-// changelogs, because an application may have run without saving a layout.
+// Placed returns the stores whose existing rows are partitioned as the argument other describes, and not as the plan
+// says. An earlier version of the program may have written them that way. Placed reads their changelogs, because that
+// version may not have saved a layout.
 func Placed(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, other plan.OtherPlacing, found map[string]kafkaio.Topic) (stores []string, err error) {
 	for _, st := range other.Stores {
 		name := p.Changelog(st.Name)
@@ -35,12 +37,13 @@ func Placed(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, other plan.Oth
 	return stores, nil
 }
 
-// A placementProbe reads a changelog until its rows distinguish two partitionings. Usually the first row does.
+// A placementProbe reads a changelog until its rows show whether they have the planned or the alternative partitioning.
+// Usually the first row settles it.
 type placementProbe struct {
 	store     plan.MovedStore
 	keyOf     RowKey
 	changelog kafkaio.Topic
-	moved     map[string]bool // keys that fit only the other partitioning
+	moved     map[string]bool // keys that fit only the alternative partitioning
 }
 
 func (w *placementProbe) sure() bool {
@@ -60,7 +63,7 @@ func (w *placementProbe) read(ctx context.Context, c kafkaio.Cluster, name strin
 // see examines a row, and returns errFound once the result is known.
 func (w *placementProbe) see(r *plan.Raw, partition int32) error {
 	key, ok := w.keyOf(r)
-	if !ok { // not a row, such as the store's clock record
+	if !ok { // not a row, such as the record that saves the store's stream time
 		return nil
 	}
 	fits := func(suffix int) bool {

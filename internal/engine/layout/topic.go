@@ -19,7 +19,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// The layout and the journal of a rescale are each stored as the last record of a topic, as gzipped JSON.
+// A document is an application's layout or the journal of a rescale. Each document has a topic of its own, whose last
+// record holds it as gzipped JSON.
 
 // maxDocument limits the decompressed size of a document.
 const maxDocument = 256 << 20
@@ -29,7 +30,7 @@ func Create(ctx context.Context, c kafkaio.Cluster, name string, replication int
 	failed := c.CreateTopics(ctx, []kafkaio.NewTopic{topics.NewInternal(plan.Internal{Name: name, Changelog: true}, 1, replication)})
 	for {
 		found, err := c.Topics(ctx, name)
-		if len(found) > 0 { // succeeds even if the user may not create topics
+		if len(found) > 0 { // the topic exists, so it does not matter if CreateTopics was denied
 			return nil
 		}
 		if err := cmp.Or(failed, err); err != nil {
@@ -56,8 +57,8 @@ func Save(ctx context.Context, c kafkaio.Cluster, name string, value any) error 
 // ErrDamaged reports a stored value that cannot be decoded.
 var ErrDamaged = errors.New("damaged")
 
-// Load decodes the last record of a topic into value. If the topic is not in found, or is empty, value is left
-// unchanged.
+// Load decodes the last record of a topic into value. found holds the topics that exist. If the topic is missing or
+// empty, value is left unchanged.
 func Load(ctx context.Context, c kafkaio.Cluster, name string, found map[string]kafkaio.Topic, value any) error {
 	t, ok := found[name]
 	if !ok {

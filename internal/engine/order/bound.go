@@ -7,10 +7,14 @@ import (
 	"slices"
 )
 
-// A Bound is the highest key that may be processed, as a function of a record's seen time. The seen time matters
-// because a source that was read to its end after a record was seen cannot hold that record back, whatever its key.
+// A Bound decides which buffered records may be processed, or "pass", because no record with a lower [Key] can still
+// arrive. It gives the highest key that may pass as a function of a record's seen time, which is when this instance
+// first knew that the record was on the broker.
 //
-// Seen times are ms on a monotonic clock of the instance. The zero value lets only MinKey pass.
+// The seen time matters for idle sources. If a source was read to its end after a record was seen, that source does not
+// hold the record back, whatever the record's key.
+//
+// Seen times are ms on a monotonic clock of the instance. The zero Bound lets only MinKey pass.
 type Bound struct {
 	steps []step // by rising seen time, with falling keys
 }
@@ -27,7 +31,7 @@ const Always int64 = math.MaxInt64
 // UpTo returns the bound that lets records pass up to a key.
 func UpTo(k Key) Bound { return Bound{[]step{{Always, k}}} }
 
-// SeenBy returns the bound that lets records pass that were seen by a time.
+// SeenBy returns the bound that lets a record pass if its seen time is at most the given one.
 func SeenBy(seen int64) Bound { return Bound{[]step{{seen, MaxKey}}} }
 
 // At returns the highest key that may pass for a record with the given seen time.

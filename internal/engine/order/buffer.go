@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A Buffer holds the records of one partition that are read but may not be processed yet. Only one goroutine may use it
-// at a time. After an error it can only be closed.
+// A Buffer sorts the records of one partition of a repartition topic. It holds them from when they are read until it is
+// their turn to be processed. Each writer, which is an upstream task, has a queue, whose records arrive in [Key] order.
+// Only one goroutine may use a Buffer at a time. After an error it can only be closed.
 type Buffer struct {
 	store   store
 	queues  []*queue // indexed by writer + 1, so that NoWriter is first
@@ -18,12 +19,12 @@ type Buffer struct {
 	count   int
 	number  int64 // the [Entry.Number] of the next record that is taken
 
-	// Foreign is set if other producers may write to the partition. Their records get keys with its Source and
-	// Partition, and with their own timestamps and offsets.
+	// Foreign is set if producers outside the application may write to the partition. Their records carry no Key, so
+	// each gets one with the Source and Partition of Foreign, and with its own timestamp and offset.
 	Foreign *Key
 }
 
-// NewBuffer returns an empty buffer that resumes after a cursor.
+// NewBuffer returns an empty buffer that continues after the records that a cursor marks as processed.
 func NewBuffer(space *Space, from *Cursor) *Buffer {
 	return &Buffer{store: store{space: space}, number: from.Count}
 }
@@ -31,8 +32,8 @@ func NewBuffer(space *Space, from *Cursor) *Buffer {
 // Len returns the number of records.
 func (b *Buffer) Len() int { return b.count }
 
-// Add copies records with the given seen time into the buffer, skipping those that done marks as processed. It removes
-// the stamp header from each record.
+// Add copies records into the buffer, except those that the cursor done marks as processed. seen is when the records
+// were first known to be on the broker. Add removes the header with the [Stamp] from each record.
 func (b *Buffer) Add(records []plan.Raw, seen int64, done *Cursor) error {
 	var stamp Stamp
 	for i := range records {
@@ -87,8 +88,8 @@ func (b *Buffer) Promised(writers int32) Key {
 	return key
 }
 
-// First returns the entry with the lowest key among the writers' next records that were seen by seenBy, or nil if there
-// is none. The entry is valid until the buffer changes.
+// First returns the entry with the lowest key among the first records of the queues. It ignores records whose seen time
+// is after seenBy, and returns nil if none is left. The entry is valid until the buffer changes.
 func (b *Buffer) First(seenBy int64) *Entry {
 	for _, q := range b.waiting {
 		if q.head.Seen <= seenBy {
@@ -98,8 +99,8 @@ func (b *Buffer) First(seenBy int64) *Entry {
 	return nil
 }
 
-// Take moves the record that First has returned to e and r. The bytes of r point into the buffer: see
-// [Buffer.Recycle].
+// Take removes the record whose entry First has returned. It copies the entry to e and the record to r. The bytes of r
+// point into the buffer: see [Buffer.Recycle].
 func (b *Buffer) Take(first, e *Entry, r *plan.Raw) error {
 	q := b.queues[first.Writer+1]
 	*e = *first

@@ -4,11 +4,12 @@ package order
 
 import "encoding/binary"
 
-// A Cursor records which records of a partition are processed. An offset alone cannot, because records are processed in
-// key order. The cursor is committed with the offset of the first unprocessed record.
+// A Cursor records which records of a partition are processed. A single offset cannot express that, because records are
+// processed in [Key] order, not in offset order. Only the records of one writer (an upstream task) are processed in
+// offset order. The cursor is committed together with the offset of the first unprocessed record.
 type Cursor struct {
 	Last  Key   // of the record that was processed last
-	Count int64 // see [Entry.Number]
+	Count int64 // the [Entry.Number] of the next record to process
 	// Next holds, for each writer, the offset after its last processed record. The index is writer + 1.
 	Next []int64
 }
@@ -29,11 +30,11 @@ func (c *Cursor) Pass(e *Entry) {
 	c.Next[e.Writer+1], c.Last, c.Count = e.Offset+1, e.Key, e.Number+1
 }
 
-// IsAhead reports whether any record from an offset on is processed.
+// IsAhead reports whether any record at or after the given offset is processed.
 func (c *Cursor) IsAhead(offset int64) bool { return c.writersAhead(offset) > 0 }
 
-// writersAhead returns the length of Next after trimming the trailing writers that have no processed record from an
-// offset on.
+// writersAhead returns how many elements of Next are needed at an offset. It omits the writers at the end of Next that
+// have no processed record at or after that offset.
 func (c *Cursor) writersAhead(offset int64) int {
 	n := len(c.Next)
 	for n > 0 && c.Next[n-1] <= offset {

@@ -7,15 +7,15 @@ import (
 	"math"
 )
 
-// A Key is the position of a record in the merge of all source partitions. A derived record has the position of the
-// source record that caused it.
+// A Key is a sort key: the position of a record when all source partitions are merged by event time. It is unrelated to
+// the key of a Kafka record. A derived record has the position of the source record that caused it.
 type Key struct {
 	Time      int64 // the highest event time of the source partition, up to that record
-	Source    int32 // see [plan.Sub.PlaceOf]
+	Source    int32 // the tie-break rank of the source topic: see [plan.Sub.PlaceOf]
 	Partition int32
 	Offset    int64
-	// Path orders the records that one source record causes. It holds one code for each repartition topic that the
-	// record has passed, starting at the highest bits.
+	// Path orders the records that one source record causes. For each repartition topic that the record has passed,
+	// Path holds a code that says which of its parent's results the record was. The codes start at the highest bits.
 	Path uint64
 }
 
@@ -25,8 +25,9 @@ var (
 	MaxKey = Key{Time: math.MaxInt64}
 )
 
-// DueKey returns the key of the results that an operator emits at their due time, in the task for a partition. They
-// sort before the records of that time, and before the results of operators with higher ids.
+// DueKey returns the key of the results that an operator emits when event time reaches a due time, as when a window
+// closes. step is the operator's id, and partition identifies its task. The results sort before the records of that
+// time, and before the results of operators with higher ids.
 func DueKey(at int64, step int, partition int32) Key {
 	return Key{Time: at, Source: -1, Partition: int32(step), Offset: int64(partition)}
 }
@@ -77,9 +78,9 @@ func Higher(a, b Key) Key {
 	return a
 }
 
-// ChildPath returns the path of the nth record that the record of k causes, counted from 1. A path built with last
-// sorts after all paths built without it. If the 64 bits run out, keys become equal and are ordered by their writer's
-// number.
+// ChildPath returns the path of the nth record, counted from 1, that the record with key k causes. If the flag last is
+// set, the path sorts after the paths of all siblings without that flag. If the 64 bits run out, keys become equal, and
+// their records are ordered by the number of the task that wrote them.
 func (k *Key) ChildPath(n int, last bool) uint64 {
 	used := uint(0)
 	for k.Path<<used != 0 {

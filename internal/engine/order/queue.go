@@ -19,7 +19,8 @@ type Entry struct {
 	Number int64
 }
 
-// A queue holds the records of one writer, encoded in chunks. The first and the last chunk are always in memory.
+// A queue holds the records of one writer (an upstream task), encoded in chunks of memory. Chunks may spill to disk,
+// but the first and the last are always in memory.
 type queue struct {
 	head  Entry // of the first record
 	count int
@@ -32,8 +33,8 @@ type queue struct {
 // minChunk is the size of the first chunk of a queue. Each further chunk doubles the size, up to [Space.Chunk].
 const minChunk = 512
 
-// entryBytes is the size of the [Entry] before each record. Varints would be shorter, but cost a sixth of the
-// buffer's time. The layout is private to a process: spilled chunks do not outlive it.
+// entryBytes is the size of the encoded [Entry] before each record. Varints would be shorter, but would take a sixth of
+// the buffer's CPU time. The layout may change freely, because spilled chunks do not outlive their process.
 const entryBytes = 57
 
 func putEntry(b *[entryBytes]byte, r *plan.Raw, stamp *Stamp, seen int64) {

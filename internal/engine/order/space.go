@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/bufpool"
 )
 
-// A Space is the memory budget and the spill directory that the buffers of an instance share. Writers never wait for
-// readers, so a buffer may have to hold the fastest writer's whole lead over the slowest.
+// A Space is the memory budget and the spill directory that all [Buffer] values of an instance share. A buffer can grow
+// large: the tasks that write its topic never wait for it, and it holds the records of the fastest one until the
+// slowest has caught up.
 type Space struct {
 	Limit int64  // memory use, in bytes, above which chunks spill to files
 	Chunk int    // chunk size, a power of two; a large record may exceed it. Each queue keeps two chunks in memory
@@ -43,7 +44,7 @@ type segment struct {
 
 const segmentBytes = 64 << 20
 
-// A store is one buffer's part of a space.
+// A store allocates, spills and frees the chunks of one buffer within a Space.
 type store struct {
 	space *Space
 	open  *segment  // the segment being written, if any
@@ -111,7 +112,7 @@ func (s *store) spillIfFull(c *chunk) error {
 		return fmt.Errorf("spill the reordering buffer to disk: %w", err)
 	}
 	spilled := chunk{file: f, at: f.size, size: len(c.bytes)}
-	bufpool.Give(c.block) // none of its records has been taken
+	bufpool.Give(c.block) // safe to reuse: no record of a spilled chunk has been handed out
 	s.release(c)
 	*c, s.open = spilled, f
 	f.size, f.chunks = f.size+int64(c.size), f.chunks+1

@@ -13,11 +13,13 @@ import (
 // docs/reference/repartition.md specifies the encodings in this file.
 const Header = "mr.o"
 
-// A Stamp holds the writer and the key of a record.
+// A Stamp is what a task attaches to each record that it writes to an ordered repartition topic: its own number, and
+// the [Key] by which the reader sorts the record.
 type Stamp struct {
-	Writer int32 // identifies the writing task and its stage; or NoWriter
+	Writer int32 // identifies the writing task and its stage (see [plan.Sub.StageOf]), or is NoWriter
 	Key    Key
-	// See [plan.Instant].
+	// Ahead is set if the source record's timestamp was too far in the future to advance event time. Retimed is set if
+	// an operator has assigned a timestamp of its own. See [plan.Instant].
 	Ahead, Retimed bool
 }
 
@@ -38,7 +40,7 @@ func (s *Stamp) setFlags(flags uint64) {
 	s.Ahead, s.Retimed = flags&aheadFlag != 0, flags&retimedFlag != 0
 }
 
-// NoWriter is the writer of records that a rescale has moved, and of records without a stamp.
+// NoWriter is the Writer of records without a stamp, and of records that were moved when the partition count changed.
 const NoWriter = -1
 
 // maxWriters limits the memory that a corrupt stamp or cursor can make the reader allocate.
@@ -59,7 +61,8 @@ func Unstamp(r *plan.Raw) (s Stamp) {
 	return s
 }
 
-// takeFrom is [Unstamp] in place. Copying a struct whose fields were just written stalls the CPU.
+// takeFrom is like [Unstamp], but writes the result into s. That avoids copying a struct whose fields were just
+// written, which stalls the CPU.
 func (s *Stamp) takeFrom(r *plan.Raw) {
 	if n := len(r.Headers) - 1; n >= 0 && r.Headers[n].Key == Header {
 		in := reader{from: r.Headers[n].Value}

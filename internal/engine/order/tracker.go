@@ -8,6 +8,10 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
+// This file works out how far the reader of an ordered repartition topic may proceed. The tasks that write the topic
+// are its writers, and the partitions that they read are its inputs. A timer is an operator that emits results when
+// event time passes, such as a window that closes. [Bound] explains seen times.
+
 // Linger is how long, in ms, a record waits for older records that producers have yet to send to other partitions.
 const Linger = 100
 
@@ -23,7 +27,7 @@ type Hop struct {
 // topics.
 type Commit struct {
 	Offset int64
-	Floor  Key // no later record of the input causes a lower key
+	Floor  Key // the input's later records cause no key below Floor
 	// Reached is the highest event time of a source partition, NoTime if it has none.
 	Reached int64
 	// Due holds, for each timer of the task, the time at which it may emit its next results.
@@ -36,25 +40,26 @@ type Round struct {
 	Commits map[assign.Partition]Commit // of all inputs
 	At      int64                       // a seen time before the end offsets were read
 	Ends    map[assign.Partition]int64  // high watermarks of all inputs and ordered topics
-	Latest  int64                       // a later event time comes from a wrong clock
+	Latest  int64                       // the highest plausible event time; a later one comes from a wrong clock
 	Reaches map[*plan.Node]Reach        // of all timers
 }
 
-// A Reach is the event-time progress of the source partitions of an operator.
+// A Reach says how far event time has advanced in the source partitions that feed an operator.
 type Reach struct {
 	Time    int64 // the highest event time of any partition, or NoTime
 	Seen    int64 // the seen time at which Time was known: see [Bound]
-	Settled int64 // Time covers all records that were on the broker by this time
+	Settled int64 // Time accounts for all records that were on the broker by this seen time
 }
 
-// A Watermark bounds the records that a repartition topic may still receive after the end offsets of a round.
+// A Watermark says which records of a repartition topic may be processed once the topic has been read up to the end
+// offsets of a Round. No record that arrives later sorts before them.
 type Watermark struct {
 	Bound   Bound
 	Writers int32
 	HeldBy  assign.Partition // the source partition that is furthest behind
 }
 
-// A Tracker derives watermarks from rounds. The zero value is ready.
+// A Tracker derives watermarks from successive Rounds. The zero value is ready to use.
 type Tracker struct {
 	inputs map[assign.Partition]*input
 }
@@ -65,8 +70,10 @@ type mark struct {
 	heldBy assign.Partition
 }
 
-// An input tracks the bound of one input partition. It notes the bound of its incoming records as goal, with the
-// partition's end offset at that moment. Once the commits reach that offset, the goal becomes the reached bound.
+// An input tracks the bound of one input partition. A bound on the records that arrive in the partition applies to
+// their results only after the writer has processed and committed the records already there. So the input saves that
+// bound in goal, and the partition's current end offset in goalEnd. When the committed offset reaches goalEnd, goal is
+// copied to reached.
 type input struct {
 	reached mark
 	goal    mark
@@ -98,8 +105,8 @@ func (t *Tracker) Observe(hops []Hop, r *Round) map[string]Watermark {
 	return marks
 }
 
-// boundOfTimer returns the bound of the pending results of an operator, in the task that reads p. Results that are not
-// due yet hold nothing back, like an input that is read to its end.
+// boundOfTimer returns the bound that the pending results of timer n impose, in the task that reads p. Results that are
+// not due yet hold nothing back, like an input that is read to its end.
 func (r *Round) boundOfTimer(p assign.Partition, n *plan.Node) Bound {
 	due, ok := r.Commits[p].Due[n]
 	if !ok || mutant.On(mutant.IdleWithResultsDue) {
@@ -123,12 +130,14 @@ func (t *Tracker) Reach(sources []assign.Partition, r *Round) Reach {
 	return reach
 }
 
-// Settled returns the latest seen time at which a record is held back by no unprocessed record of a source partition.
+// Settled returns a seen time for a source partition. The partition does not hold back records that were seen by that
+// time, whatever their keys.
 func (t *Tracker) Settled(source assign.Partition, r *Round) int64 {
 	return t.advance(source, mark{SeenBy(r.At - Linger), source}, r).Settled()
 }
 
-// advance returns the bound of the records that an input has yet to cause.
+// advance updates the input p from a Round, and returns the bound that its future results impose. coming is the bound
+// on the records that will still arrive in p.
 func (t *Tracker) advance(p assign.Partition, coming mark, r *Round) mark {
 	if t.inputs == nil {
 		t.inputs = map[assign.Partition]*input{}
@@ -152,7 +161,8 @@ func (t *Tracker) advance(p assign.Partition, coming mark, r *Round) mark {
 	return m
 }
 
-// isBehind reports whether m has held records back for longer than other, or equally long but from a lower key.
+// isBehind reports whether m has held records back for longer than the other mark. In a tie, the mark with the lower
+// key is behind.
 func (m mark) isBehind(other mark) bool {
 	if a, b := m.Settled(), other.Settled(); a != b {
 		return a < b

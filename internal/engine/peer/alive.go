@@ -22,19 +22,20 @@ type Alive struct {
 const memberHeader = "Millrace-Member"
 
 const (
-	// holdTime is how long a response is delayed. An HTTP server that shuts down waits for it.
+	// holdTime is how long the response to a request with Hold is delayed. It is short, because an HTTP server that
+	// shuts down waits for open requests.
 	holdTime = 2 * time.Second
 	// requestTimeout limits a request.
 	requestTimeout = holdTime + 3*time.Second
-	// A process is dead if its port refuses this many connections in a row, refusalGap apart.
+	// A process counts as dead after this number of consecutive refused connections. The attempts are refusalGap apart.
 	refusals   = 4
 	refusalGap = 100 * time.Millisecond
 	// retryGap is the time between two requests to an instance that is not known to be running.
 	retryGap = time.Second
 )
 
-// Answer responds to q. member returns the instance's member id, or "" if it has none. closing is closed when the
-// instance begins to shut down.
+// Answer responds to q. The function member returns the instance's member id, or "" if it has none. The channel closing
+// is closed when the instance begins to shut down.
 func (q Alive) Answer(ctx context.Context, w http.ResponseWriter, member func() string, closing <-chan struct{}) {
 	if q.Hold {
 		wait(ctx, holdTime, closing)
@@ -57,8 +58,8 @@ func (c Client) AwaitRunning(ctx context.Context, addr string) string {
 	return ""
 }
 
-// AwaitEnd waits until the instance at addr, whose member id is member, has closed or died, or until ctx ends. If the
-// process has died, it returns its last member id, and otherwise "".
+// AwaitEnd waits until the instance at addr has closed or died, or until ctx ends. member is the instance's member id.
+// If the process has died, AwaitEnd returns its last member id. Otherwise it returns "".
 //
 // A process has died if its machine refuses connections to its port and it has not announced a shutdown. A missing
 // response proves nothing, because the process may be suspended or unreachable.

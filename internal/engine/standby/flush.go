@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A replica flushes its stores and expires their rows by the same rules as a running task.
+// A standby replica flushes its stores to disk, and expires their rows, by the same rules as a running task.
 
 // offsetsTimeout bounds the wait for committed offsets, which an open transaction of the task can block.
 const offsetsTimeout = 2 * time.Second
@@ -30,7 +30,7 @@ func (r *replica) flushIfDue(now time.Time) error {
 		r.expire()
 	}
 	for _, st := range r.stores.All {
-		if !due(st) || r.ctx.Err() != nil { // a task may be waiting for the stores
+		if !due(st) || r.ctx.Err() != nil { // stop early if cancelled: a starting task may be waiting for the stores
 			continue
 		}
 		if err := st.Flush(); err != nil {
@@ -56,8 +56,9 @@ func (r *replica) unload() error {
 	return nil
 }
 
-// expire passes each store the stream time up to which its rows have expired. That time comes from the committed
-// offsets, not from the changelog: without transactions, a changelog may end with a time that is never committed.
+// expire passes each store the stream time up to which its rows have expired. That time comes from the metadata of the
+// task's committed offsets. The changelog has a time too, but without transactions it may belong to work that the task
+// never commits.
 func (r *replica) expire() {
 	if slices.ContainsFunc(r.stores.All, func(st *taskstore.Store) bool { _, timed := st.Core.(statestore.Timed); return timed }) {
 		r.origins = r.fetchOrigins()
@@ -92,8 +93,9 @@ func (r *replica) fetchOrigins() map[string]task.Origin {
 	return origins
 }
 
-// handleOutOfRange handles a changelog that no longer has the store's position. While the task works off a backlog,
-// rows can expire and be deleted from the changelog between two polls.
+// handleOutOfRange handles a changelog whose records at the store's position have been deleted. That can happen between
+// two polls if the task works off a backlog, because its rows then expire quickly. If all rows of the store have
+// expired, the replica continues at the start of the changelog. Otherwise the stores must be rebuilt.
 func (r *replica) handleOutOfRange(i int, cause error) error {
 	st, log := r.stores.All[i], r.logs[i].part
 	ranges, err := r.cluster.Ranges(r.ctx, []kafkaio.Partition{log})

@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// A replica polls for new records every pollInterval. With more than 100 replicas it waits pollIntervalEach per
-	// replica, so that an instance sends at most 100 such requests per second.
+	// A replica polls for new records every pollInterval. With more than 100 replicas, the interval is pollIntervalEach
+	// times their number, so that an instance sends at most 100 such requests per second.
 	pollInterval     = time.Second
 	pollIntervalEach = 10 * time.Millisecond
 
-	// A warm-up replica that has caught up triggers a rebalance. If the task does not move, it tries again after
-	// firstProbe, and doubles the wait up to probingInterval (probing.rebalance.interval.ms in Kafka Streams).
+	// A warm-up replica is one whose task is meant to move to this instance. Once it has caught up, it triggers a
+	// rebalance. If the task does not move, it tries again after firstProbe, and doubles the wait up to probingInterval
+	// (probing.rebalance.interval.ms in Kafka Streams).
 	firstProbe      = 10 * time.Second
 	probingInterval = 10 * time.Minute
 	// probeGap is the minimum time between two rebalances that an instance triggers, so that warm-up replicas that catch
@@ -71,12 +72,12 @@ type Manager struct {
 	log  *slog.Logger
 	ctx  context.Context // parent of all replicas' contexts
 	stop context.CancelFunc
-	// reads is a semaphore for fetches. Each fetch also takes Env.Restores, which bounds the memory for reading
-	// changelogs. reads is half its size, which leaves the other half to starting tasks.
+	// reads is a semaphore for the replicas' fetches. Each fetch also takes a slot of Env.Restores, which bounds the
+	// memory for reading changelogs. reads has half as many slots, so starting tasks always have the other half.
 	reads chan struct{}
 
 	// Guarded by Env.Mu.
-	wanted     map[assign.TaskID]bool // by the last assignment; true: a warm-up replica
+	wanted     map[assign.TaskID]bool // the replicas of the last assignment; the value is true for a warm-up
 	rebalanced time.Time              // when the last rebalance happened or was triggered
 	triggered  time.Time              // when this instance last triggered one
 	replicas   map[assign.TaskID]*replica
@@ -95,8 +96,8 @@ func NewManager(ctx context.Context, env Env) *Manager {
 // Stop stops all replicas for good. It does not wait for them: see Env.Go.
 func (m *Manager) Stop() { m.stop() }
 
-// Assign records which replicas the group leader wants here. Update acts on that, once the instance knows which tasks
-// it runs.
+// Assign records which replicas the group leader has assigned to this instance. It starts and stops none: the instance
+// calls Update for that, once it knows which tasks it runs.
 func (m *Manager) Assign(a assign.Assignment) {
 	m.env.Mu.Lock()
 	defer m.env.Mu.Unlock()
@@ -145,9 +146,9 @@ func (m *Manager) start(id assign.TaskID, warmUp bool) {
 	m.env.Go(r.run)
 }
 
-// HandOver stops the replica of a starting task and gives its open stores to the task. closed is the channel that this
-// run of the task closes after its stores. HandOver reports false if there is no replica with open stores; in that
-// case nobody has the task's directory open.
+// HandOver stops the replica of a starting task and gives its open stores to the task. closed is the channel that the
+// task will close when it has closed its stores (see Env.StoresClosed). HandOver reports false if there is no replica
+// with open stores; in that case nobody has the task's directory open.
 func (m *Manager) HandOver(to *taskstore.Set, closed chan struct{}) bool {
 	m.env.Mu.Lock()
 	r := m.replicas[to.ID]
@@ -195,8 +196,9 @@ func (m *Manager) interval() time.Duration {
 	return max(pollInterval, time.Duration(len(m.replicas))*pollIntervalEach)
 }
 
-// probe triggers a rebalance if r is a warm-up replica whose task may move here now. It also does so after
-// probingInterval without a rebalance: an ordinary standby may have caught up, and its task can move as well.
+// probe triggers a rebalance if r is a warm-up replica that has caught up, so that its task can move here. A warm-up
+// replica that still lags triggers one too, after probingInterval without any rebalance. Some ordinary standby may have
+// caught up in that time, and the leader can then move that standby's task.
 func (m *Manager) probe(r *replica, lag int64) {
 	now := time.Now()
 	m.env.Mu.Lock()

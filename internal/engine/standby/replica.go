@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// readTimeout bounds one fetch, because starting tasks may be waiting for its place in Env.Restores.
+// readTimeout bounds one fetch. A fetch holds a slot of the semaphore Env.Restores, for which starting tasks may be
+// waiting.
 const readTimeout = 30 * time.Second
 
 // A replica is the standby of one task. Its goroutine owns the stores until done is closed.
@@ -31,21 +32,21 @@ type replica struct {
 	stores  *taskstore.Set
 	ctx     context.Context
 	cancel  context.CancelFunc
-	after   chan struct{} // see Env.StoresClosed
+	after   chan struct{} // closed when the task's last run here has closed its stores; nil if it has not run here
 	done    chan struct{}
 
 	// Guarded by Env.Mu.
 	warmUp    bool
-	taken     bool  // the task takes over the stores
+	taken     bool  // the task is starting on this instance and takes over the stores
 	end       int64 // sum of the changelogs' end offsets; -1: not known yet
 	probeAt   time.Time
-	probeWait time.Duration // the last wait between two probes
+	probeWait time.Duration // the last wait between two rebalances that the replica triggered
 
 	// Owned by the replica's goroutine.
 	open     bool // all stores are open and match their changelogs
 	began    time.Time
-	first    int64                  // the position at began
-	caughtUp bool                   // at least once since began
+	first    int64                  // the stores' position at the time began
+	caughtUp bool                   // it has reached the end of its changelogs at least once
 	logs     []follower             // one for each store
 	origins  map[string]task.Origin // the metadata of the task's committed offsets, as last fetched
 	changes  []statestore.Change    // scratch buffer
@@ -113,15 +114,15 @@ func (r *replica) finish() {
 	}
 	r.env.Mu.Lock()
 	delete(r.manager.replicas, r.id)
-	if !r.taken { // it may be wanted again by now
+	if !r.taken { // a newer assignment may want this replica again
 		r.manager.Update()
 	}
 	r.env.Mu.Unlock()
 	close(r.done)
 }
 
-// recordUpToDate stores the time at which the replica was last up to date, which can be long after its last record. The
-// next owner of the stores uses that time to decide whether compaction may have removed tombstones that they lack.
+// recordUpToDate saves in each store that it is up to date now, which can be long after its last record. Whoever opens
+// the stores next uses that time to decide whether compaction may have removed tombstones that the stores lack.
 func (r *replica) recordUpToDate() {
 	for _, st := range r.stores.All {
 		if err := st.Core.Restore(nil, st.Header); err != nil {
@@ -199,7 +200,9 @@ func (r *replica) openStores() error {
 	}
 	ranges, err := r.cluster.Ranges(r.ctx, logs)
 	if err == nil {
-		r.expire() // after Ranges, because a changelog's front is deleted after the commit that expires it
+		// expire fetches the committed offsets, and must do so after Ranges. A task deletes changelog records only
+		// after the commit that expires them, so these offsets account for every deletion that ranges shows.
+		r.expire()
 	}
 	for i, st := range r.stores.All {
 		if err == nil {
@@ -218,8 +221,8 @@ func (r *replica) openStores() error {
 	return nil
 }
 
-// checkLog checks a changelog for truncation if its leader has changed or it ends before the store's position. An
-// out-of-sync leader may have truncated it.
+// checkLog checks whether a changelog was truncated, as happens when an out-of-sync broker becomes leader. It does so
+// only if the leader has changed, or if the log ends before the store's position.
 func (r *replica) checkLog(i int, end kafkaio.Position) error {
 	st, l := r.stores.All[i], &r.logs[i]
 	if end.Epoch == l.epoch && st.Header.Position <= end.Offset {
@@ -239,7 +242,8 @@ func (r *replica) checkLog(i int, end kafkaio.Position) error {
 	return nil
 }
 
-// readUpTo reads the changelog of store i up to end. It returns early if the replica is stopped or memory is short.
+// readUpTo reads the changelog of store i up to the offset end. It returns early if the replica is stopped or memory is
+// short.
 func (r *replica) readUpTo(i int, end int64) error {
 	st := r.stores.All[i]
 	for st.Header.Position < end && r.ctx.Err() == nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// adopt makes all changes of a takeover.
+// adopt makes all changes of a takeover from Kafka Streams ("Java" below). It creates and configures topics, fills the
+// changelogs that Java did not have, and commits the offsets.
 func (s *survey) adopt(ctx context.Context, h *kafkaio.Holder) error {
 	if err := topics.AwaitOutputs(ctx, s.Cluster, s.Plan, s.Policies, s.Log); err != nil {
 		return err
@@ -41,16 +42,20 @@ func (s *survey) adopt(ctx context.Context, h *kafkaio.Holder) error {
 	return s.commit(ctx, h, made.Matches)
 }
 
-// copied marks copied records, so that a partial copy is not mistaken for a changelog that Java wrote.
+// copied is the header of the records that copyRows writes. It keeps a partial copy from being mistaken for a changelog
+// that Java wrote.
 var copied = []plan.Header{{Key: "millrace.copied"}}
 
-// copyRows appends the records of p that Java has consumed to a changelog.
+// copyRows copies records from p, a partition of a table's source topic, to the table's changelog. It stops at Java's
+// committed offset.
 func (s *survey) copyRows(ctx context.Context, h *kafkaio.Holder, p kafkaio.Partition, have kafkaio.Range, to *kafkaio.Dest) error {
 	producer := s.Cluster.Producer()
 	defer producer.Close()
 	defer context.AfterFunc(ctx, producer.Close)()
 	return s.read(ctx, p, have.Start, min(have.End, s.offsets[p].Offset), func(recs []plan.Raw) error {
-		if err := h.Confirm(ctx); err != nil { // if this process was suspended, another one may have written newer rows
+		// Confirm that this process still holds the group. If it was suspended, another one may have written newer
+		// rows.
+		if err := h.Confirm(ctx); err != nil {
 			return err
 		}
 		for _, r := range recs {

@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A survey is one comparison of the cluster with the plan.
+// A survey is one comparison of the program's plan with the topics that Kafka Streams ("Java" below) has left in the
+// cluster.
 type survey struct {
 	*takeOver
 	topics   map[string]kafkaio.Topic // all topics of the cluster
@@ -26,7 +27,7 @@ type survey struct {
 	ours     []string // internal topics of the plan
 	strays   []string // topics that are named like internal topics but are not in the plan
 	problems []string
-	optional []string // topics whose problems Config.Without could waive
+	optional []string // topics whose problem the user can accept by listing them in Config.Without
 }
 
 func (t *takeOver) survey(ctx context.Context) (*survey, error) {
@@ -73,7 +74,8 @@ func (s *survey) reject(format string, args ...any) {
 	s.problems = append(s.problems, fmt.Sprintf(format, args...))
 }
 
-// miss notes that only one of the two programs has a topic. That is a problem unless Config.Without lists the topic.
+// miss notes that a topic belongs to only one of the two programs, Java or this one. That is a problem unless
+// Config.Without lists the topic.
 func (s *survey) miss(topic, format string, args ...any) {
 	if !slices.Contains(s.Without, topic) {
 		s.optional = append(s.optional, topic)
@@ -94,7 +96,7 @@ func (s *survey) verdict() error {
 	return fmt.Errorf("%w:%s", ErrRefused, text)
 }
 
-// taken lists the stores that take over rows.
+// taken lists the stores that get Java's rows.
 func (s *survey) taken() (names []string) {
 	for _, st := range s.stores {
 		if st.records() > 0 {
@@ -179,7 +181,8 @@ func (s *survey) checkStore(ctx context.Context, st *store) error {
 // A mismatch is an error that explains why a topic's contents do not match the program.
 type mismatch struct{ error }
 
-// mismatchAt returns a mismatch for a record, unless the cause is temporary and unrelated to the record.
+// mismatchAt wraps cause in a mismatch that names the record. A temporary error that is unrelated to the record does
+// not become a mismatch.
 func mismatchAt(p kafkaio.Partition, r *plan.Raw, cause error) error {
 	if errors.Is(cause, schemabinding.ErrUnavailable) {
 		return cause

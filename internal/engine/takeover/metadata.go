@@ -10,7 +10,7 @@ import (
 // javaMetadata is what Kafka Streams commits with an offset: see docs/reference/offset-metadata.md.
 type javaMetadata struct {
 	time    int64            // the partition time; -1: none
-	emitted map[string]int64 // by store: windows that had closed by this time were emitted
+	emitted map[string]int64 // by store: Kafka Streams has emitted the windows that closed by this time
 }
 
 // parseMetadata parses offset metadata. It returns false if Kafka Streams did not write it.

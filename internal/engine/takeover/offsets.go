@@ -14,11 +14,11 @@ import (
 )
 
 // A commitGroup holds the offsets of all partitions with the same number. They are committed together, because a task
-// derives its times from all of them. A single request for all groups could be too large.
+// derives its event times from all of them. Each commitGroup has its own request, since one for all could be too large.
 type commitGroup struct {
 	offsets map[kafkaio.Partition]kafkaio.Position
-	emitted map[string]int64 // by store; Java may have committed it for a repartition topic that the plan lacks
-	java    bool             // the commit replaces Java's metadata
+	emitted map[string]int64 // see javaMetadata; merged from all Java's offsets, even of unused topics
+	java    bool             // some of the offsets still have Java's metadata
 }
 
 type commitGroups map[int32]*commitGroup
@@ -30,12 +30,12 @@ func (all commitGroups) of(num int32) *commitGroup {
 	return all[num]
 }
 
-// commit replaces the metadata of all of Java's offsets.
+// commit commits the offsets of Kafka Streams ("Java" below) again, with Millrace's metadata in place of Java's.
 func (s *survey) commit(ctx context.Context, h *kafkaio.Holder, m plan.Matches) error {
 	all := commitGroups{}
 	for p, was := range s.java {
 		r, at := all.of(p.Num), s.offsets[p]
-		at.Metadata = task.NewMetadata() // remains if no task reads p
+		at.Metadata = task.NewMetadata() // addTasks replaces this if a task reads p
 		r.offsets[p], r.java = at, true
 		for name, time := range was.emitted {
 			raise(r.emitted, name, time)
@@ -52,7 +52,8 @@ func (s *survey) commit(ctx context.Context, h *kafkaio.Holder, m plan.Matches) 
 	if len(unread) > 0 {
 		s.Log.Warn("Kafka Streams has read topics that the topology does not read", "topics", unread)
 	}
-	for _, java := range []bool{false, true} { // Java's offsets go last, because replacing the last one completes the takeover
+	// Commit the groups with Java's metadata last: once no offset has that metadata, the takeover counts as complete.
+	for _, java := range []bool{false, true} {
 		for _, r := range all {
 			if r.java != java || len(r.offsets) == 0 {
 				continue
@@ -105,9 +106,10 @@ func (s *survey) streamTime(parts []kafkaio.Partition) int64 {
 	return time
 }
 
-// times derives the observed times of a task's operators and stores. Java commits only the stream time, which is too
-// high for an operator downstream of a filter. So an operator gets the time of the latest record in its stores, capped
-// at the stream time: later records were never committed, and will be processed again.
+// times derives the event times with which a task's operators and stores start. Java commits only the stream time of
+// the whole task, which is too high for an operator downstream of a filter. So an operator gets the time of the latest
+// record in its stores. That time is capped at the stream time, because later records were never committed and will be
+// processed again.
 func (s *survey) times(sub *plan.Sub, num int32, stream int64, emitted map[string]int64) task.Inherited {
 	h := task.Inherited{Stream: stream, Steps: map[string]int64{}, Stores: map[string]int64{}}
 	for _, st := range s.stores {
@@ -127,14 +129,15 @@ func (s *survey) times(sub *plan.Sub, num int32, stream int64, emitted map[strin
 		if time, ok := emitted[st.Name]; ok {
 			h.Steps[plan.Emitted(st.Name)] = time
 		} else if st.windows.UntilReleased {
-			rows = step // windows that have closed by the store's time count as emitted, as by Java's suppress
+			rows = step // so windows that have closed by then count as emitted, as Java's suppress has emitted them
 		}
 		h.Stores[st.Name] = rows
 	}
 	return h
 }
 
-// observed returns the times of the operator and of the store. stream may be plan.NoTime.
+// observed returns the starting times of a store's operator (step) and of the store itself (rows). stream is Java's
+// committed stream time, or plan.NoTime.
 func (c *scan) observed(stream int64) (step, rows int64) {
 	switch {
 	case stream == plan.NoTime:

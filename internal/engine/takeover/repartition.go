@@ -13,7 +13,8 @@ import (
 
 const drain = "let Java run without new input until it has read them"
 
-// checkUnread finds records in Java's repartition topics that the topology would lose or misread.
+// checkUnread examines the records that Kafka Streams has left unread in its repartition topics, and reports those that
+// the topology would lose or misread.
 func (s *survey) checkUnread(ctx context.Context) error {
 	for _, topic := range s.strays {
 		if isChangelog(topic) {
@@ -43,7 +44,7 @@ func (s *survey) checkUnread(ctx context.Context) error {
 	return nil
 }
 
-// checkRecords returns a mismatch unless the sink could have written the records.
+// checkRecords returns an error unless the records have the format that the topology's sink writes.
 func checkRecords(sink *plan.Node, p kafkaio.Partition, recs []plan.Raw) error {
 	if groupsTable(sink) {
 		return mismatchAt(p, &recs[0], errors.New("the changes of a table have another format in Java"))

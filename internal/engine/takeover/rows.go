@@ -14,14 +14,14 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A scan holds the findings so far about a store's rows in one partition.
+// A scan holds what has been learned so far from reading one partition of a store that Kafka Streams ("Java") wrote.
 type scan struct {
 	next, records int64
 	rowTime       int64            // latest start of a window, or end of a session
 	recordTime    int64            // latest timestamp of a record in the store
 	plainKeys     bool             // some key is neither a window key nor a session key
 	endsWithJava  bool             // Millrace did not write the last record
-	bad           map[string]error // by key: unusable rows, unless a later record replaces them
+	bad           map[string]error // the unusable rows by key; a later record of the key removes its entry
 }
 
 type scanID struct {
@@ -30,7 +30,8 @@ type scanID struct {
 	topic [16]byte
 }
 
-// maxBad limits the memory of a scan. A store with more unusable rows at one time is rejected, whatever follows.
+// maxBad limits the size of scan.bad. A store with more unusable rows at one time is rejected, even if later records
+// would replace them.
 const maxBad = 100_000
 
 // scanRows reads the rows of a store from its changelog, or from its source topic up to Java's committed offset.
@@ -72,7 +73,9 @@ func (c *scan) add(st *store, p kafkaio.Partition, recs []plan.Raw) error {
 }
 
 func (c *scan) addRow(st *store, p kafkaio.Partition, r *plan.Raw) error {
-	if r.Key == nil || st.kind != statestore.KindKeyValue && string(r.Key) == "clock" { // written by Millrace, before a rollback to Java
+	// Skip records that are not rows. The key "clock" saves a store's stream time. Millrace wrote it, if the
+	// application was taken over before and then rolled back to Java.
+	if r.Key == nil || st.kind != statestore.KindKeyValue && string(r.Key) == "clock" {
 		return nil
 	}
 	key, time, err := st.split(r.Key)

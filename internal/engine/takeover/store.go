@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A store is a store of the plan, with the findings about it.
+// A store is a store of the plan, with what is known about the rows that Kafka Streams ("Java") has left for it.
 type store struct {
 	*plan.Store
 	sub       *plan.Sub
@@ -24,7 +24,7 @@ type store struct {
 	rows      rowChecker // nil: the store cannot use Java's rows
 	hashed    bool       // the engine expects each key in the partition of its hash
 
-	copied bool    // its rows exist only in the topic Java.Source, and must be copied
+	copied bool    // Java has no changelog; the rows must be copied from the topic Store.Java.Source
 	scans  []*scan // by partition
 }
 
@@ -50,7 +50,8 @@ func storesOf(p *plan.Plan) (stores []*store) {
 	return stores
 }
 
-// hashed reports whether a DSL operator keys the store by the keys of a repartition topic.
+// hashed reports whether each row of a store must be in the partition that its key hashes to. That is so if a DSL
+// operator fills the store directly from a repartition topic.
 func hashed(sub *plan.Sub, def *plan.Store) bool {
 	from := sub.Sources[0]
 	return len(sub.Sources) == 1 && from.Internal && from.KeySuffix == 0 && slices.ContainsFunc(from.Children, func(n *plan.Node) bool {
@@ -80,8 +81,8 @@ func (st *store) split(record []byte) (key []byte, time int64, _ error) {
 	return key, time, nil
 }
 
-// maxKeyTime limits the times in keys. Eight bytes of text read as a higher number, and microseconds since 1970 are
-// lower.
+// maxKeyTime is the highest plausible time in a window or session key. It tells such keys from plain ones: eight bytes
+// of text decode to a higher number, while real times are lower even in microseconds.
 const maxKeyTime = 1 << 53
 
 func windowKey(b []byte, duplicates bool) (key []byte, start int64, ok bool) {

@@ -20,7 +20,7 @@ import (
 // ErrRefused reports that a takeover would lose or misread data.
 var ErrRefused = errors.New("the Kafka Streams application cannot be taken over, and its topics and offsets are unchanged")
 
-// A Cluster is a [kafkaio.Cluster] whose group can be inspected and locked without a normal join.
+// A Cluster is a [kafkaio.Cluster] whose consumer group can be inspected without a normal join, and locked with Hold.
 type Cluster interface {
 	kafkaio.Cluster
 	Occupants(ctx context.Context) (kafkaio.Occupants, error)
@@ -30,7 +30,8 @@ type Cluster interface {
 
 var _ Cluster = (*kafkaio.Kafka)(nil)
 
-// Config configures a takeover. All fields except Without and Policies are required.
+// Config configures a takeover from a Kafka Streams application ("Java" below). All fields except Without and Policies
+// are required.
 type Config struct {
 	Cluster     Cluster
 	Plan        *plan.Plan
@@ -59,8 +60,8 @@ type takeOver struct {
 	loggedAt   time.Time
 }
 
-// Run returns when the instance may join its group. That is immediately, unless the group has members or offsets of
-// Kafka Streams.
+// Run performs the takeover, and returns when the instance may join its group. It returns immediately if the group has
+// neither members nor offsets of Kafka Streams.
 func Run(ctx context.Context, cfg Config) error {
 	t := &takeOver{Config: cfg, scans: map[scanID]*scan{}}
 	for {
@@ -88,7 +89,9 @@ func (t *takeOver) step(ctx context.Context) (over bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	if err := t.readOffsets(ctx, false); err != nil { // do not wait for an open transaction: it may be ours, and is ended later in the start
+	// Do not wait for open transactions. One may be left from this instance's last run, and ends only after Run
+	// returns.
+	if err := t.readOffsets(ctx, false); err != nil {
 		return false, err
 	}
 	switch {
@@ -148,7 +151,9 @@ func (t *takeOver) dryRun(ctx context.Context) error {
 	if err := s.checkStores(ctx); err != nil {
 		return err
 	}
-	if err := t.readOffsets(ctx, false); err != nil || len(t.java) == 0 { // another instance was faster, and has already written rows
+	// If Java's metadata is gone, another instance has finished the takeover meanwhile. The checks may then have read
+	// its rows, so their result is ignored.
+	if err := t.readOffsets(ctx, false); err != nil || len(t.java) == 0 {
 		return err
 	}
 	if err := s.verdict(); err != nil {
@@ -159,7 +164,7 @@ func (t *takeOver) dryRun(ctx context.Context) error {
 	return nil
 }
 
-// take performs the takeover while h holds the group.
+// take performs the takeover while h locks the group against Java and other instances.
 func (t *takeOver) take(ctx context.Context, h *kafkaio.Holder) error {
 	began := time.Now()
 	t.Log.Info("taking over from Kafka Streams: checking its topics")

@@ -27,15 +27,15 @@ import (
 //
 //	count uint16 | count * (topic | id [16]byte | offset int64 | epoch int32 | metadata)
 //
-// topic and metadata are prefixed with their length as a uint16, and metadata is that of the committed offset. Integers
-// are big endian. Compaction never removes the last record of a log.
+// topic and metadata are each prefixed with their length as a uint16. metadata is the metadata string of the committed
+// offset. Integers are big endian. The latest header survives compaction, which never removes the last record of a log.
 const (
 	commitHeaderKey     = "millrace.inputs"
 	commitHeaderVersion = 1
 )
 
-// A CommitHeader identifies a commit and records the task's input positions, by topic, after it and before it. Stores
-// holds the name hashes of the stores that it changed.
+// A CommitHeader identifies a commit. Inputs has the task's input positions by topic as of this commit, and Previous as
+// of the commit before. Stores holds the name hashes of the stores that the commit changed.
 type CommitHeader struct {
 	Number           int64
 	Stores           []uint64
@@ -45,7 +45,7 @@ type CommitHeader struct {
 // An InputPosition is the position in one input topic. It does not apply to a topic of the same name with another id.
 type InputPosition struct {
 	TopicID [16]byte
-	Witness topicidentity.Record // stored in a separate header: see AppendWitnesses
+	Witness topicidentity.Record // detects a recreated topic that has no id; see AppendWitnesses
 	kafkaio.Position
 }
 
@@ -153,7 +153,7 @@ type LastCommit struct {
 	Complete bool
 }
 
-// Note takes the headers of the next record.
+// Note must be called with the headers of each record, in order.
 func (l *LastCommit) Note(headers []plan.Header) {
 	i := slices.IndexFunc(headers, func(h plan.Header) bool { return h.Key == commitHeaderKey })
 	if l.Complete = i >= 0; l.Complete {
@@ -164,7 +164,7 @@ func (l *LastCommit) Note(headers []plan.Header) {
 // Header decodes the commit header. It reports false if there is no readable one.
 func (l LastCommit) Header() (*CommitHeader, bool) { return decodeCommitHeader(l.encoded) }
 
-// Format returns the format fingerprint with which the commit wrote a store.
+// Format returns the fingerprint of the format in which the commit wrote a store's rows.
 func (l LastCommit) Format(store string) (task.Form, bool) {
 	if h, ok := l.Header(); ok {
 		for _, in := range h.Inputs {

@@ -41,7 +41,7 @@ type Dir struct {
 	app        string
 	lock       io.Closer
 	Instance   string
-	EarlyExits int // consecutive earlier starts that did not reach ResetStarts
+	EarlyExits int // consecutive earlier starts that ended before they called ResetStarts
 }
 
 // OpenDir creates and locks the data directory at path, and counts this start. It fails with [ErrInUse] if another
@@ -129,7 +129,8 @@ func (d *Dir) Tasks(cluster string) []assign.TaskID {
 	return ids
 }
 
-// Global returns the directory of a global table, relative to Path. No task's name has its suffix.
+// Global returns the directory of a global table, relative to Path. Its suffix "-global" keeps it distinct from the
+// directories of tasks.
 func (d *Dir) Global(cluster, topic string) string {
 	return filepath.Join(clusterDir(cluster), d.app, topic+"-global")
 }
@@ -200,10 +201,12 @@ func (d *Dir) Close() error {
 	return d.lock.Close()
 }
 
-// snapshotMark marks the directories of snapshot checkpoints. Application names cannot contain it.
+// snapshotMark follows the application's name in the name of a checkpoint directory, which is a temporary copy of
+// stores for a snapshot. Application names cannot contain the mark.
 const snapshotMark = "~"
 
-// removeSnapshots removes the checkpoints of a killed process, whose hard links keep obsolete files on disk.
+// removeSnapshots removes the checkpoints that a killed process has left. Their hard links would keep obsolete files on
+// disk.
 func (d *Dir) removeSnapshots() error {
 	entries, err := os.ReadDir(d.Path)
 	for _, e := range entries {

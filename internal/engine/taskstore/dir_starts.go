@@ -12,11 +12,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// startsFile returns the file that counts early exits. It has four digits and is overwritten in place, because a full
-// disk may be the cause of the exits.
+// startsFile returns the file that counts early exits: consecutive starts after which the process soon failed. The
+// count has four digits and is overwritten in place. That needs no free space, which matters because a full disk may be
+// the cause of the exits.
 func (d *Dir) startsFile() string { return filepath.Join(d.Path, d.app+".starts") }
 
-// countStart counts this start as an early exit until ResetStarts, and returns the previous count.
+// countStart adds one to the count, assuming that this start will exit early too. ResetStarts clears the count if it
+// does not. countStart returns the previous count.
 func (d *Dir) countStart() int {
 	b, err := os.ReadFile(d.startsFile())
 	if err != nil {

@@ -10,8 +10,9 @@
 //	Flush    makes committed writes durable, so that a crash leaves less to restore
 //	Close    closes the stores
 //
-// The changelog is the source of truth. A backing store that merely lags is caught up. One that contradicts its
-// changelog causes a [RebuildError]: the owner sets the task's directory aside and starts again.
+// The changelog is the source of truth, and the backing store is a local database with its rows. A backing store that
+// merely lags is caught up. One that contradicts its changelog causes a [RebuildError]: the owner moves the task's
+// directory away and starts again.
 //
 // The package also defines the layout of the data directory ([Dir]), and the header that ends each commit in a
 // changelog ([CommitHeader]).

@@ -62,14 +62,15 @@ func (a *ReadAhead) Close() {
 	a.reads.Wait()
 }
 
-// ShortLog is the number of offsets up to which reading a log costs little more than its round trips.
+// A log with at most ShortLog offsets to read counts as short: reading it takes little longer than the network round
+// trips.
 const ShortLog = 10_000
 
 // maxEarlyReads is how many short logs a ReadAheadQueue starts to read before their turn.
 const maxEarlyReads = 8
 
-// A ReadAheadQueue supplies the readers of Count logs that are applied in order: a task's changelogs, or the partitions
-// of a global table.
+// A ReadAheadQueue supplies the readers for a list of logs that are applied one after another: a task's changelogs, or
+// the partitions of a global table. It starts reading short logs before their turn. Count is the number of logs.
 type ReadAheadQueue struct {
 	Count   int
 	Offsets func(i int) int64 // the number of offsets to read from log i

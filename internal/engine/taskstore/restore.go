@@ -37,8 +37,8 @@ func (s *Set) Locate(ctx context.Context, origins map[string]task.Origin) (Range
 	return ranges, nil
 }
 
-// LocateStore sets st.Header.Position to the offset from which the store must be restored. It returns a
-// [*RebuildError] if the backing store does not match its changelog, whose offsets are log.
+// LocateStore sets st.Header.Position to the offset from which the store must be restored. log is the offset range of
+// the changelog. LocateStore returns a [*RebuildError] if the store's data on disk does not match the changelog.
 func (s *Set) LocateStore(ctx context.Context, st *Store, log kafkaio.Range, origins map[string]task.Origin) error {
 	have, ok, err := st.backing.Header()
 	if st.FromStandby {
@@ -56,7 +56,8 @@ func (s *Set) LocateStore(ctx context.Context, st *Store, log kafkaio.Range, ori
 	}
 	v := NewValidator(s.env.Cluster)
 	if changed := s.env.CheckFormat(s.ID, st.Name(), have, st.Header); changed != nil {
-		if cause, err := v.replaced(ctx, have); cause == "" { // else the old format is that of a deleted changelog
+		// A changed format is an error, unless the changelog was recreated. The store is then simply rebuilt below.
+		if cause, err := v.replaced(ctx, have); cause == "" {
 			return cmp.Or(err, changed)
 		}
 	}
@@ -73,15 +74,17 @@ func (s *Set) LocateStore(ctx context.Context, st *Store, log kafkaio.Range, ori
 	return nil
 }
 
-// SkipExpired moves h, a header of st, to the start of the changelog if records beyond its position were deleted and
-// all rows of the store have expired. It reports whether it did. A backing store often lags by more than a short
-// window, and rebuilding it would rebuild all stores of the task.
+// SkipExpired handles a store whose position, in the header h, is before the start of its changelog. If all rows of the
+// store have expired, it moves the position to that start and returns true. This case is common with short windows,
+// because the data on disk often lags by more than a window. The alternative would be to rebuild all stores of the
+// task.
 func (s *Set) SkipExpired(st *Store, h *statestore.Header, log kafkaio.Range, origins map[string]task.Origin) bool {
 	store, ok := st.Core.(interface{ Outlived(int64) (bool, error) })
 	if !ok || h.Position >= log.Start {
 		return false
 	}
-	if expired, _ := store.Outlived(task.ObservedTime(st.Name(), origins)); !expired { // a damaged store is rebuilt
+	// An error means that the store is damaged. It then counts as not expired, and is rebuilt.
+	if expired, _ := store.Outlived(task.ObservedTime(st.Name(), origins)); !expired {
 		return false
 	}
 	s.env.Log.Debug("a store continues at the start of its changelog: all its rows have expired",
@@ -96,7 +99,7 @@ type RestoreOptions struct {
 	ReadBytes int64
 	// Check may reject records before they are applied. Required.
 	Check func(*Store, []plan.Raw) error
-	// Done receives the last commit among the restored records of each store. Required.
+	// Done is called for each store, with the last commit header among its restored records. Required.
 	Done func(LastCommit)
 }
 

@@ -34,8 +34,8 @@ type Env struct {
 	FlushBytes    int64
 	FlushInterval time.Duration
 
-	// CheckFormat returns an error if a backing store with the header have must be neither used nor rebuilt, because
-	// the program has changed the store's format to that of want.
+	// CheckFormat compares the header on disk (have) with the header that the program would write (want). It returns an
+	// error if the program has changed the store's format so that the store must be neither used nor rebuilt.
 	CheckFormat func(id assign.TaskID, store string, have, want statestore.Header) error
 }
 
@@ -65,7 +65,8 @@ func (e *Env) OpenDB(path string, sub *plan.Sub) (db statestore.DB, err error) {
 	return db, nil
 }
 
-// A RebuildError reports that backing stores must be set aside and rebuilt from their topics.
+// A RebuildError reports that the stores on disk are unusable. Their directory must be moved away, and the stores
+// rebuilt from their topics.
 type RebuildError struct{ Cause string }
 
 // Error returns the cause.
@@ -149,7 +150,7 @@ func (s *Set) Cores() []statestore.Core {
 	return cores
 }
 
-// Of returns the Store of one of Cores.
+// Of returns the Store for an element of the result of Cores.
 func (s *Set) Of(core statestore.Core) *Store {
 	return s.All[slices.IndexFunc(s.All, func(st *Store) bool { return st.Core == core })]
 }
@@ -163,7 +164,7 @@ func (s *Set) Changelogs() []kafkaio.Partition {
 	return logs
 }
 
-// Flush flushes the stores for which due returns true, and sets their Flushed to now.
+// Flush flushes the stores for which the function due returns true, and sets their field Flushed to the given time.
 func (s *Set) Flush(due func(*Store) bool, now time.Time) error {
 	for _, st := range s.All {
 		if !due(st) {

@@ -16,20 +16,22 @@ import (
 // A Store is an open state store and its place in its changelog.
 type Store struct {
 	Core statestore.Core
-	// Header is the store's header as of the last commit or restored batch.
+	// Header has the store's format and changelog position, as of the last commit or restored batch.
 	Header    statestore.Header
 	Changelog *kafkaio.Dest
 	// SentSum is the checksum of the last record appended, if the changelog has no topic id.
 	SentSum uint64
 	// Flushed is when the store was last made durable.
 	Flushed time.Time
-	// FromStandby reports that a standby has read the changelog up to Header. The backing store may lag behind that.
+	// FromStandby reports that a standby replica has read the changelog up to Header.Position. The header on disk may
+	// be older.
 	FromStandby bool
-	// Spilled is the result of [plan.Buffer.Spilled] at the last commit.
+	// Spilled reports that, at the last commit, the index of an operator's buffered rows no longer fit in memory. See
+	// [plan.Buffer.Spilled].
 	Spilled bool
 
 	backing statestore.BackingStore
-	last    LastCommit // among the restored records
+	last    LastCommit // the last commit header among the restored records
 }
 
 // Name returns the store's name.
@@ -71,5 +73,6 @@ func (st *Store) Apply(changes []statestore.Change, recs []plan.Raw, next kafkai
 	return changes, nil
 }
 
-// ReleaseRecords copies the bytes that st retains of applied records, so that their fetch buffer can be freed.
+// ReleaseRecords lets the caller free the fetch buffer of the applied records. It copies the bytes that st still
+// references.
 func (st *Store) ReleaseRecords() { st.last.encoded = bytes.Clone(st.last.encoded) }

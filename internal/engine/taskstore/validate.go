@@ -17,7 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A Validator decides whether a backing store can be caught up from its changelog, or must be rebuilt.
+// A Validator decides whether a backing store (a store's data on disk) can be caught up from its changelog, or must be
+// rebuilt.
 type Validator struct {
 	cluster kafkaio.Cluster
 	now     time.Time
@@ -26,9 +27,9 @@ type Validator struct {
 // NewValidator returns a Validator that measures the age of stores from the present moment.
 func NewValidator(cluster kafkaio.Cluster) Validator { return Validator{cluster, time.Now()} }
 
-// ValidateHeader compares a backing store's header, have, with the expected one, and checks that its position is still
-// valid in the changelog. It returns why the store must be rebuilt, or "" if it is usable. A store that merely lags, as
-// after a crash, is usable.
+// ValidateHeader compares the header on disk (have) with the expected one (want), and checks that the store's position
+// is still valid in the changelog. It returns why the store must be rebuilt, or "" if it is usable. A store that merely
+// lags, as after a crash, is usable.
 func (v Validator) ValidateHeader(ctx context.Context, have, want statestore.Header, log kafkaio.Range) (string, error) {
 	if cause := have.Differs(want); cause != "" {
 		return cause, nil
@@ -56,8 +57,9 @@ func (v Validator) ValidateHeader(ctx context.Context, have, want statestore.Hea
 	return cause, nil
 }
 
-// replaced detects that a changelog without a topic id was deleted and recreated, by the last applied record. If
-// compaction has removed that record, it also calls for a rebuild, which is always safe.
+// replaced detects that a changelog without a topic id was deleted and recreated: the log no longer has the record that
+// the store applied last. It returns the cause for a rebuild, or "". If compaction has removed that record, replaced
+// cannot decide and returns a cause too, since a rebuild is always safe.
 func (v Validator) replaced(ctx context.Context, have statestore.Header) (string, error) {
 	last := topicidentity.Record{Offset: have.LastOffset, Sum: have.LastSum}
 	if last.IsZero() {
@@ -89,8 +91,8 @@ func (v Validator) hasNewRecords(ctx context.Context, have statestore.Header, en
 	}
 }
 
-// Diverged detects a log that was truncated and has since grown with other records: the leader epoch of the last
-// applied record ends before the store's position. It returns the cause, or "".
+// Diverged detects a log that was truncated and has since grown with other records. In such a log, the leader epoch of
+// the last applied record ends before the store's position. Diverged returns the cause for a rebuild, or "".
 func (v Validator) Diverged(ctx context.Context, have statestore.Header) (string, error) {
 	if have.LeaderEpoch == statestore.NoEpoch {
 		return "", nil
@@ -107,7 +109,7 @@ func (v Validator) Diverged(ctx context.Context, have statestore.Header) (string
 }
 
 // tooOld detects a store that may have missed tombstones, which compaction keeps only for delete.retention.ms. Redpanda
-// reports -1 if it keeps them forever.
+// sets that config to -1 if it keeps them forever.
 func (v Validator) tooOld(ctx context.Context, have statestore.Header) (string, error) {
 	if have.AppliedAt == 0 {
 		return "", nil
@@ -128,7 +130,8 @@ func (v Validator) tooOld(ctx context.Context, have statestore.Header) (string, 
 	return "", nil
 }
 
-// upgradedHeader returns have with the encodings of want, if those can read its rows.
+// upgradedHeader returns the stored header (have). If the program's encodings (in want) can read the stored rows, they
+// replace the stored encodings in the result.
 func upgradedHeader(have, want statestore.Header) statestore.Header {
 	if slices.Contains(storeformat.Readable(want.Serdes), have.Serdes) {
 		have.Serdes = want.Serdes

@@ -11,9 +11,10 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Brokers also delete a group's offsets when their topic is deleted. Without topic ids, that looks the same as a loss
-// of the offsets. So for each input without a topic id, a second header holds a witness: the offset and checksum of a
-// record that was read, which a recreated topic would not have.
+// If a group's offsets are lost, a task can recover them from a header in its changelog (see CommitHeader). It must not
+// do so if the input topic was deleted and recreated, which also deletes the offsets. Without topic ids, the two cases
+// look the same. So for each input without a topic id, a second header holds a witness: the offset and checksum of a
+// record that was read, which a recreated topic would not have. The header's value is:
 //
 //	version byte = 1
 //	count uint16 | count * (topic | offset int64 | sum uint64)

@@ -19,9 +19,9 @@ import (
 
 // Adopt changes the configs of internal topics that Kafka Streams has created to match the ones that SetUp uses.
 //
-// Changelogs of windows become compacted (Java's join changelogs are not) and lose their time-based retention; the
-// error concerns only these changes. Adopt also tries to make topics accept timestamps in the future. If the brokers
-// reject that change, each start logs a warning.
+// Changelogs of windows become compacted (Kafka Streams does not compact those of joins) and lose their time-based
+// retention. Adopt returns an error if these changes fail. It also tries to make topics accept timestamps in the
+// future. If the brokers reject that change, Adopt succeeds anyway, and each start logs a warning.
 func Adopt(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, existing map[string]kafkaio.Topic) error {
 	var errs []error
 	expire := expiring(p)
@@ -42,7 +42,7 @@ func Adopt(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, existing map[st
 func adoptWindows(ctx context.Context, c kafkaio.Cluster, topic string) error {
 	err := c.SetTopicConfigs(ctx, topic, trimmedConfigs)
 	if _, rejected := errors.AsType[*kerr.Error](err); rejected {
-		// Confluent Cloud allows a change from delete to compact,delete only by way of compact.
+		// Confluent Cloud rejects a direct change from "delete" to "compact,delete", so set "compact" first.
 		if c.SetTopicConfigs(ctx, topic, map[string]string{cleanupPolicy: "compact"}) == nil {
 			err = c.SetTopicConfigs(ctx, topic, trimmedConfigs)
 		}

@@ -27,9 +27,9 @@ func expiring(p *plan.Plan) map[string]bool {
 	return found
 }
 
-// LetTrim ensures that records of a changelog can be deleted. Brokers reject DeleteRecords for a topic that is only
-// compacted, as changelogs created by older versions are. changed reports that the config was changed; the partition
-// leaders may apply it a moment later.
+// LetTrim ensures that the application can delete records from a changelog. Older releases created changelogs with
+// cleanup.policy=compact, for which brokers reject DeleteRecords. changed reports that LetTrim has changed the config;
+// the partition leaders may apply it a moment later.
 func LetTrim(ctx context.Context, c kafkaio.Cluster, topic string) (changed bool, _ error) {
 	policy, err := c.TopicConfig(ctx, topic, cleanupPolicy)
 	if err != nil || strings.Contains(policy, "delete") {

@@ -7,7 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// checkKeyEncodings finds co-partitioned topics whose records would not meet, because equal keys have different bytes.
+// checkKeyEncodings finds co-partitioned topics that encode equal keys as different bytes. Records with equal keys
+// would then not be joined or aggregated together.
 func (s *Survey) checkKeyEncodings(p *plan.Plan) {
 	for _, c := range p.KeyConflicts() {
 		names, others := s.Matches.Of(c.Source), s.Matches.Of(c.Other)

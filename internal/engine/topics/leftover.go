@@ -11,8 +11,8 @@ import (
 )
 
 // Leftovers lists the topics that are named like internal topics of the application but are not in its plan, such as
-// the changelog of a removed or renamed store. They are only reported, never deleted, because the topics of an
-// application whose id starts with this one's look the same.
+// the changelog of a removed or renamed store. They are only reported, never deleted, because they may belong to
+// another application: the topics of "shop-eu" also look like topics of "shop".
 func Leftovers(all map[string]kafkaio.Topic, p *plan.Plan, m plan.Matches) []string {
 	used := map[string]bool{plan.LayoutTopic(p.App): true}
 	for _, input := range sourceTopics(p, m) {

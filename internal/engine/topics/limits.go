@@ -21,10 +21,10 @@ const (
 // Limits holds the limits on the records of the topics that are written. A topic whose configs are unknown has no
 // entry.
 type Limits struct {
-	// Bytes has the maximum record size. A record is checked before it is sent, because a rejection by the broker would
-	// end the whole application.
+	// Bytes has the maximum record size, by topic. A record is checked before it is sent, because a rejection by the
+	// broker would end the whole application.
 	Bytes map[string]int
-	// Ages has the age at which a topic deletes a record by its timestamp.
+	// Ages has, by topic, how old a record's timestamp may be before retention deletes the record.
 	Ages map[string]task.Retention
 
 	hidden []string // topics whose configs the user may not read

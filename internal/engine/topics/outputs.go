@@ -17,7 +17,8 @@ import (
 )
 
 // AwaitOutputs waits until the output topics that the plan names exist, so that a missing topic fails the start rather
-// than the first record. Brokers may create them automatically; the topics of tables are then made compacted.
+// than the first record. Brokers may create them automatically. AwaitOutputs turns on compaction for such a new topic
+// if it is the output of a table.
 func AwaitOutputs(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies plan.Policies, log *slog.Logger) error {
 	names := p.Written(policies)
 	found, err := c.Topics(ctx, names...)
@@ -26,8 +27,9 @@ func AwaitOutputs(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies
 	}
 	missing := without(names, found)
 	tables := slices.DeleteFunc(p.TableTopics(), func(name string) bool { return !slices.Contains(missing, name) })
-	// Test the permission to alter configs before the topic is created; brokers check it even for a missing topic.
-	// Otherwise the topic would be created with the wrong retention, and the next start would accept it.
+	// Test the permission to alter configs before the topic is created; brokers check it even for a missing topic. If
+	// the test came later and failed, the topic would exist with the wrong retention, and the next start would accept
+	// it.
 	for _, name := range tables {
 		if err := c.SetTopicConfigs(ctx, name, TableConfigs()); errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return &Error{fmt.Errorf("topic %q does not exist, and if the brokers created it on demand, their default retention would delete the rows of its table: "+
@@ -46,8 +48,8 @@ func AwaitOutputs(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies
 	return nil
 }
 
-// awaitCreation requests topics until the brokers list them. A busy broker lists a topic long after the controller has
-// created it, so a topic counts as missing only if the controller does not have it either.
+// awaitCreation requests the metadata of topics until the brokers list them. A busy broker may list a topic only long
+// after the controller has created it, so a topic counts as missing only if the controller does not have it either.
 func awaitCreation(ctx context.Context, c kafkaio.Cluster, names []string, log *slog.Logger) error {
 	for try := 1; len(names) > 0; try++ {
 		found, err := c.Outputs(ctx, names...)

@@ -4,8 +4,8 @@ package topics
 
 import "github.com/millrace/millrace/internal/plan"
 
-// checkOwnStores finds custom processors with a store downstream of a key change. The state of one key would be
-// scattered over all partitions.
+// checkOwnStores finds custom processors that use a store after an operator has changed the keys, with no repartition
+// in between. The state of one key would be scattered over all partitions.
 func (s *Survey) checkOwnStores(p *plan.Plan) {
 	for _, sub := range p.Subs {
 		for _, topic := range sub.Topics(s.Matches) {

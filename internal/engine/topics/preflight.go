@@ -20,7 +20,7 @@ func Preflight(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, policies pl
 	if err != nil {
 		return nil, err
 	}
-	chosen := chosenSinks(p) // survey has already checked these
+	chosen := chosenSinks(p) // sinks that choose partitions; survey has already checked their topics
 	for _, name := range written {
 		if _, ok := outputs[name]; !ok && !chosen[name] {
 			s.add(false, name, "does not exist: the application writes to it, and starts only if the brokers create topics on demand")

@@ -10,8 +10,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// AddBacklogs adds the backlog topics that a rescale has left in the cluster as inputs. It must be called before the
-// set is shared.
+// AddBacklogs adds the cluster's backlog topics to the set, as further inputs. A backlog topic holds the records that
+// were still unread when a rescale gave an input topic more partitions. AddBacklogs must be called before other
+// goroutines use the set.
 func (t *Set) AddBacklogs(app string, all map[string]kafkaio.Topic) {
 	t.Backlogs = map[string]string{}
 	for input := range t.Subs {

@@ -23,8 +23,8 @@ import (
 const defaultRetention = 7 * 24 * time.Hour
 
 // TableConfigs returns the configs for a table's output topic. The topic keeps the last record of each key forever, and
-// older records for Kafka's default retention. Consumers need those to read it as a stream, or to join a backlog with
-// it.
+// older records for Kafka's default retention. Consumers need the older records to read the topic as a stream, or to
+// join old events with the rows of their time.
 func TableConfigs() map[string]string {
 	return map[string]string{cleanupPolicy: "compact", "min.compaction.lag.ms": strconv.FormatInt(defaultRetention.Milliseconds(), 10)}
 }
@@ -71,8 +71,8 @@ func RetentionOf(ctx context.Context, c kafkaio.Cluster, name string, log *slog.
 	}
 }
 
-// addHidden adds the finding that the retention of a topic cannot be checked. cure completes the advice, and begins
-// with the topics that need the permission.
+// addHidden adds the finding that the user may not read a topic's retention. cure is the rest of the message after
+// "grant DescribeConfigs on".
 func (s *Survey) addHidden(topic, cure string) {
 	s.add(true, topic, "could lose records to its retention unnoticed, since the user may not DESCRIBE_CONFIGS it: grant DescribeConfigs on %s", cure)
 }

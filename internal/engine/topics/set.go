@@ -21,10 +21,12 @@ type Set struct {
 	Resets   map[string]plan.Reset // offset reset policies of source topics, other than the default
 	Limits   Limits
 	Tasks    map[*plan.Sub]Tasks
-	// Base has the partition counts that the named source topics had at the start. A task starts once it is assigned
-	// its partitions among these; partitions added later join the running task.
+	// Base has the partition counts that the source topics had when the application started, except for topics that
+	// match a pattern. A task starts once it has been assigned its share of these partitions. Partitions that are added
+	// later join the running task.
 	Base map[string]int32
-	// Backlogs maps each [plan.BacklogTopic] that existed at the start to its input topic.
+	// Backlogs maps each backlog topic that existed at the start to its input topic. A backlog topic holds the records
+	// that were still unread when its input topic got more partitions.
 	Backlogs map[string]string
 	kept     []plan.OtherPlacing
 }
@@ -32,12 +34,12 @@ type Set struct {
 // Tasks describes the tasks of a sub-topology.
 type Tasks struct {
 	Partitions int32
-	// Ours reports that only this application writes their inputs, so each key is in the partition that the plan
+	// Ours reports that only this application writes the tasks' inputs, so each key is in the partition that the plan
 	// expects.
 	Ours bool
 }
 
-// NewSet builds a set from a survey. before is the set that it replaces, or nil.
+// NewSet builds a set from a survey of the cluster. The argument before is the set that the new one replaces, or nil.
 func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 	t := &Set{
 		Topics: s.Found, Matches: s.Matches,
@@ -88,8 +90,8 @@ func NewSet(p *plan.Plan, s *Survey, before *Set) *Set {
 	return t
 }
 
-// Keep makes windowed keys use the partitioning by which stores already hold their rows. It must be called before the
-// set is shared.
+// Keep makes sinks partition windowed keys in an alternative way, instead of as planned. It is used if stores already
+// hold rows that an earlier version partitioned in that way. It must be called before other goroutines use the set.
 func (t *Set) Keep(other plan.OtherPlacing) {
 	t.kept = append(t.kept, other)
 	t.Tasks[other.Sub] = Tasks{Partitions: t.Tasks[other.Sub].Partitions, Ours: false}

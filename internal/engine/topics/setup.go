@@ -46,15 +46,15 @@ func SetUp(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, replication int
 		if s, err = settledSurvey(ctx, c, p); err != nil {
 			return nil, err
 		}
-		if err := s.fatal(); err != nil { // another instance, of another version, may have created it first
+		if err := s.fatal(); err != nil { // an instance of another version may have created a topic differently
 			return nil, &Error{err}
 		}
 	}
 	return s, s.stopExpiry(ctx, c)
 }
 
-// The controller confirms a new topic before the brokers know it, so a lookup of a missing topic is repeated this
-// often.
+// The controller confirms a new topic before the brokers know it. So the lookup of a missing topic is tried absentTries
+// times, absentPause apart.
 const (
 	absentTries = 20
 	absentPause = 100 * time.Millisecond

@@ -171,7 +171,7 @@ func (s *Survey) checkInternals(ctx context.Context, c kafkaio.Cluster, internal
 	for _, in := range internals {
 		t, ok := s.Found[in.Name]
 		switch n := s.Counts[in.Name]; {
-		case !ok && n == 0: // it derives from patterns that match nothing yet
+		case !ok && n == 0: // its partition count comes from patterns that match no topic yet
 		case !ok:
 			s.missing = append(s.missing, in)
 			s.add(false, in.Name, "does not exist: it is created with %d partitions when the application starts", n)
@@ -225,7 +225,9 @@ func (s *Survey) settleCounts(internals []plan.Internal, groups [][]string) {
 			s.add(true, left[0].Name, "takes its number of partitions from itself, in a loop: give it another source")
 			return
 		}
-		left, stuck = later, len(later) == len(left) // stuck means a loop; one of its topics then follows the sources outside the loop
+		// A pass without progress means that the topics form a loop. The next pass then gives one of them the count of
+		// its sources outside the loop.
+		left, stuck = later, len(later) == len(left)
 	}
 }
 
@@ -305,7 +307,8 @@ func Fatal(findings []Finding) error {
 	return errors.Join(errs...)
 }
 
-// chosenSinks returns the topics of sinks that choose partitions. The value is true if the topic must already exist.
+// chosenSinks returns the topics whose sinks compute the partition of each record themselves, and so need the partition
+// count. The value is true if the topic must already exist.
 func chosenSinks(p *plan.Plan) map[string]bool {
 	chosen := map[string]bool{}
 	for _, sub := range p.Subs {

@@ -7,8 +7,9 @@
 //	Queue -> (HasRoom, Begin -> Add) for each record
 //	Take -> a request to a broker -> Remove, Retry or Replace for each batch -> Returned
 //
-// A batch is open while it accepts records, and sealed afterwards. Between Lend and Reclaim, the appending goroutine
-// adds records to an open batch without a lock (lend.go). SealAll, Cut and Amend must not be called during that time.
+// A batch is open while it accepts records, and sealed afterwards. Between Lend and Reclaim an open batch is lent: the
+// appending goroutine adds records to it without a lock (lend.go). SealAll, Cut and Amend must not be called during
+// that time.
 //
 // A transactional producer calls Cut at the end of each transaction. Later records wait until Release, which is called
 // once the cluster has committed that transaction.
@@ -48,13 +49,13 @@ type Accumulator struct {
 	active   []*PartitionQueue // queues with a batch to send and none in flight
 	lent     []*PartitionQueue // queues whose open batch is lent
 	requests map[int32]int     // requests in flight, by broker
-	lingered []int32           // brokers with a batch that has lingered long enough; scratch for Take
+	lingered []int32           // brokers with a batch that is due; scratch for Take
 	free     []*Batch          // batches to reuse
 
-	cutShort time.Time // batches that are due by this time stop lingering
+	cutShort time.Time // the time of the last EndLinger plus linger; batches due by then are sent now
 	nextIdle time.Time // Idle does nothing before this time
 
-	cuts, releases int // the number of transactions that were cut, and that were committed
+	cuts, releases int // calls of Cut and of Release: transactions that were ended, and committed
 }
 
 // A PartitionQueue holds the batches for one partition.
@@ -62,14 +63,14 @@ type PartitionQueue struct {
 	partition assign.Partition
 	limit     int // of a batch, in bytes
 	open      *Batch
-	sealed    []*Batch // the batches before open, in order
+	sealed    []*Batch // the batches that precede the open one, in order
 	lastBytes int      // of the batch that was sealed last
 	inFlight  bool     // sealed[0] is in flight
 	active    bool     // listed in Accumulator.active
 	sequence  int32    // of the next batch's first record
 
-	onLoan  bool // open is lent
-	overdue bool // Take would have sent open, had it not been lent
+	onLoan  bool // the open batch is lent
+	overdue bool // Take has skipped the open batch only because it was lent
 	loan    loan // used only by the appending goroutine
 }
 
@@ -105,8 +106,9 @@ func (q *PartitionQueue) HasRoom(size int) bool {
 // InFlight reports whether a batch of the queue is in a request. Take skips the queue until that request has returned.
 func (q *PartitionQueue) InFlight() bool { return q.inFlight }
 
-// Begin opens a new batch, which is sent at due unless it fills up earlier. expected is roughly how many bytes will
-// follow immediately, or 0 if unknown. full reports whether sealed batches precede the new one.
+// Begin opens a new batch, and returns the time at which it is due to be sent unless it fills up earlier. expected is
+// roughly how many bytes will follow immediately, or 0 if unknown. full reports whether sealed batches precede the new
+// one.
 func (o *Accumulator) Begin(q *PartitionQueue, f *AckGroup, now time.Time, expected int64) (due time.Time, full bool) {
 	room := int(min(expected, int64(q.limit), bufpool.Most))
 	q.seal()
@@ -173,12 +175,13 @@ func (o *Accumulator) EndLinger(now time.Time) bool {
 	return len(o.active) > 0
 }
 
-// Idle calls EndLinger, on average at most once per linger.
+// Idle is called when the producer has run out of records. It calls EndLinger, but on average at most once per linger
+// time.
 func (o *Accumulator) Idle(now time.Time) bool {
 	if o.linger == 0 || now.Before(o.nextIdle) {
 		return false
 	}
-	if earliest := now.Add(-o.linger / 2); o.nextIdle.Before(earliest) { // calls that are a linger apart may each be slightly early
+	if earliest := now.Add(-o.linger / 2); o.nextIdle.Before(earliest) { // a call may be half a linger early
 		o.nextIdle = earliest
 	}
 	o.nextIdle = o.nextIdle.Add(o.linger)
@@ -196,11 +199,12 @@ func (o *Accumulator) sendAt(q *PartitionQueue) time.Time {
 	return q.open.due
 }
 
-// Take returns the requests to send now. leader returns the broker that leads a partition. The requests are in flight
-// until Returned. The sender calls Take again after each event, and at next unless next is zero.
+// Take returns the requests to send now. They count as in flight until Returned is called. The function leader returns
+// the broker that leads a partition. The sender calls Take again after each event, and also at the returned time next,
+// unless that is zero.
 //
 // When a batch has lingered long enough, its request also takes the other batches for that broker. Otherwise each
-// partition would have its own timing, and cost one request per linger.
+// partition would become due at a different time, and need a request of its own.
 func (o *Accumulator) Take(now time.Time, leader func(assign.Partition) int32) (out []*Request, next time.Time) {
 	o.lingered = o.lingered[:0]
 	for _, q := range o.active {

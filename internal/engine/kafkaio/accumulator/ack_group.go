@@ -4,8 +4,9 @@ package accumulator
 
 import "sync/atomic"
 
-// An AckGroup counts the unacknowledged batches, or other units, that were appended between two barriers. It holds one
-// extra count until End.
+// An AckGroup implements a producer's barrier: a callback that runs once all earlier records are acknowledged. It
+// counts the unacknowledged batches, or other units, that were appended between two barriers. The count is one too high
+// until End is called, so that it cannot reach zero earlier.
 type AckGroup struct {
 	left atomic.Int64
 	done func()
@@ -28,8 +29,8 @@ func (f *AckGroup) Done() {
 	}
 }
 
-// End sets a barrier: done is called once all batches before it are done. End returns the group for later batches,
-// which completes after this one.
+// End sets a barrier. The function done is called once all batches before the barrier are acknowledged or dropped. End
+// returns the group for later batches, which completes after this one.
 func (f *AckGroup) End(done func()) *AckGroup {
 	next := NewAckGroup()
 	next.Add()

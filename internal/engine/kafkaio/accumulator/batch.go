@@ -30,17 +30,18 @@ type Batch struct {
 	builder  batch.Builder
 	scratch  batch.Scratch
 	bytes    []byte // the encoded batch; nil before the first Encode
-	sequence int32  // of its first record, once numbered
+	sequence int32  // the sequence number of its first record; valid if numbered is set
 	numbered bool
 	due      time.Time   // when to send it even if it is not full
 	retryAt  time.Time   // the earliest time of a retry
 	dest     Destination // the destination of the last records
 	targets  []ackTarget // the destinations of earlier records
 
-	transaction int // the number of calls of Cut before its transaction
+	transaction int // the index of its transaction: how many calls of Cut preceded that transaction
 }
 
-// An ackTarget is the destination of consecutive records that end before the index end.
+// An ackTarget is the destination of a run of consecutive records in a batch. end is the index after the run's last
+// record.
 type ackTarget struct {
 	dest Destination
 	end  int32
@@ -66,7 +67,7 @@ func (b *Batch) SetDest(d Destination) {
 	b.dest = d
 }
 
-// Builder returns the builder to which the borrower of a lent batch adds records.
+// Builder returns the batch's builder. Callers of [PartitionQueue.Lent] add their records to it directly.
 func (b *Batch) Builder() *batch.Builder { return &b.builder }
 
 func (b *Batch) add(d Destination, key, value []byte, timestamp int64, headers []plan.Header) {

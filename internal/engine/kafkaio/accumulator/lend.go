@@ -2,13 +2,15 @@
 
 package accumulator
 
-// A loan is a queue's open batch while only the appending goroutine may access it.
+// A loan gives the appending goroutine exclusive use of a queue's open batch, the one that still accepts records. That
+// goroutine can then add records without a lock.
 type loan struct {
 	batch *Batch // nil: there is no loan
 	limit int
 }
 
-// Lend reserves the open batch of a queue for [PartitionQueue.Lent], until Reclaim. Take and Drop skip a lent batch.
+// Lend lends the open batch of a queue until Reclaim is called. [PartitionQueue.Lent] returns the batch meanwhile, and
+// Take and Drop skip it.
 func (o *Accumulator) Lend(q *PartitionQueue) {
 	if !q.onLoan {
 		o.lent = append(o.lent, q)
@@ -17,8 +19,8 @@ func (o *Accumulator) Lend(q *PartitionQueue) {
 }
 
 // Lent returns the lent batch, to which the caller then adds one record of at most size bytes. It returns nil if q is
-// nil, no batch is lent, or the batch is full. The appending goroutine may call it without a lock, concurrently with
-// other goroutines' calls.
+// nil, no batch is lent, or the batch is full. The appending goroutine may call it without a lock, even while other
+// goroutines use the Accumulator.
 func (q *PartitionQueue) Lent(size int) *Batch {
 	if q == nil {
 		return nil
@@ -31,7 +33,8 @@ func (q *PartitionQueue) Lent(size int) *Batch {
 	return b
 }
 
-// Reclaim ends all loans. It reports whether Take has skipped a due batch because it was lent. Such a batch is sealed.
+// Reclaim ends all loans. It reports whether Take has skipped a batch that was due to be sent, because the batch was
+// lent. Reclaim closes such a batch to further records.
 func (o *Accumulator) Reclaim() (overdue bool) {
 	for _, q := range o.lent {
 		if q.overdue {

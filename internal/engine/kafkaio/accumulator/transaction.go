@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Cut ends a transaction, so that later records belong to the next one. The previous transaction must have been
-// released.
+// Cut ends a transaction. Later records belong to the next transaction, and are not sent until Release is called. Each
+// Cut needs its Release before the next Cut.
 func (o *Accumulator) Cut() {
 	for _, q := range o.queues {
 		q.seal()
@@ -17,8 +17,9 @@ func (o *Accumulator) Cut() {
 	o.cuts++
 }
 
-// Release allows the batches of the next transaction to be sent. All batches of the previous one must be acknowledged.
-// epoch reports that the producer has a new epoch, whose sequence numbers begin at 0 (KIP-890).
+// Release is called once the transaction that Cut has ended is committed, with all its batches acknowledged. It allows
+// the batches of the next transaction to be sent. epoch reports that the producer has a new epoch, whose sequence
+// numbers begin at 0 (KIP-890).
 func (o *Accumulator) Release(epoch bool) {
 	o.releases++
 	if epoch {
@@ -28,7 +29,7 @@ func (o *Accumulator) Release(epoch bool) {
 	}
 }
 
-// Amend appends a record to the transaction that was cut last, ahead of the records of the next one.
+// Amend appends a record to the transaction that the last Cut has ended, ahead of the records of the next transaction.
 func (o *Accumulator) Amend(q *PartitionQueue, f *AckGroup, d Destination, size int, key, value []byte, timestamp int64, headers []plan.Header) {
 	q.seal()
 	b := o.batch(q, f)

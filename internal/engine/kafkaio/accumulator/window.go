@@ -12,10 +12,10 @@ const (
 	throttleMemory = 30 * time.Second
 )
 
-// A Window limits a producer's unacknowledged bytes, like TCP's congestion window. Under a broker quota, a producer
-// that queued all that memory allows would need minutes to send it, and its transactions would time out repeatedly. The
-// window starts small, and grows with each acknowledgement while it is in use. While brokers throttle the producer, it
-// follows the rate of acknowledgements. The zero value is the window of a new producer.
+// A Window limits a producer's unacknowledged bytes, like TCP's congestion window. Without it, a producer under a
+// broker quota could queue so much that sending takes minutes, and its transactions would time out repeatedly. The
+// window starts small, and grows with each acknowledgement as long as at least a quarter of it is in use. While brokers
+// throttle the producer, the size follows the rate of acknowledgements. The zero value is the window of a new producer.
 type Window struct {
 	size, used     int64
 	acked          time.Time

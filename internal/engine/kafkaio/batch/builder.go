@@ -49,10 +49,11 @@ func (b *Builder) AddEncoded(key, value []byte, timestamp int64, headers []byte)
 	b.buf = append(b.begin(key, value, timestamp, len(headers)), headers...)
 }
 
-// framing is the most bytes of a record's lengths, attributes and deltas.
+// framing is the maximum encoded size of a record's lengths, attributes and deltas together.
 const framing = 4*binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64
 
-// begin returns the batch with a new record appended up to its headers, and with capacity for tail more bytes.
+// begin appends a record, except for its headers, and returns the extended buffer. tail is the size of the headers, for
+// which the buffer has capacity.
 func (b *Builder) begin(key, value []byte, timestamp int64, tail int) []byte {
 	size := len(key) + len(value) + tail
 	if n := max(len(b.buf), recordbatch.HeaderSize) + size + framing; n > cap(b.buf) {
@@ -78,7 +79,8 @@ type Producer struct {
 	Transactional bool
 }
 
-// Assign makes h the header of a batch that p sends. It keeps only the codec of the previous attributes.
+// Assign fills in h as the header of a batch that p sends. Of the attributes that h had, it keeps only the compression
+// codec.
 func (p Producer) Assign(h *recordbatch.Header, sequence int32) {
 	h.BaseOffset, h.LeaderEpoch = 0, -1 // the broker sets them
 	h.ProducerID, h.ProducerEpoch, h.BaseSequence = p.ID, p.Epoch, sequence

@@ -49,8 +49,8 @@ func Decode(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAb
 	return Begin(src, from, aborted, decomp, 0)
 }
 
-// Begin is like [Decode], but decodes only the first piece records, or all if piece is 0. It verifies the checksums of
-// all batches.
+// Begin is like [Decode], but decodes at most piece records, and leaves the others in Fetched.More. If piece is 0, it
+// decodes all. It verifies the checksums of all batches in either case.
 func Begin(src []byte, from int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, decomp kgo.Decompressor, piece int) (Fetched, error) {
 	piece = cmp.Or(piece, math.MaxInt)
 	return decode(newRecords(min(count(src, piece), piece)), src, from, aborted, decomp, piece)
@@ -95,8 +95,8 @@ func decode(dst []plan.Raw, src []byte, from int64, aborted []kmsg.FetchResponse
 	return f, nil
 }
 
-// count returns the number of records that the complete, uncompressed batches of a fetch claim, capped at what their
-// size allows. It stops once it has counted enough.
+// count estimates the records of a fetch from the headers of its complete, uncompressed batches. A batch counts for no
+// more records than its size allows. count stops once the total reaches the argument enough.
 func count(src []byte, enough int) int {
 	records := 0
 	for len(src) >= recordbatch.HeaderSize && records < enough {
@@ -118,13 +118,13 @@ const (
 	minHeaderBytes = 2
 )
 
-// add adds a batch to f, decoding its records until f has piece records.
+// add adds a batch to f. It decodes records only until len(f.Records) reaches piece.
 func (f *Fetched) add(h *recordbatch.Header, body []byte, from int64, open *aborts, decomp kgo.Decompressor, piece int) (err error) {
 	after := h.NextOffset()
 	if after <= h.BaseOffset {
 		return errors.New("its offsets go backwards")
 	}
-	skip := open.hides(h, body) // must see markers too
+	skip := open.hides(h, body) // called before the offset check, because hides must see every marker
 	if after <= from {
 		return nil // in a compacted log, a fetch may begin before the requested offset
 	}
@@ -145,7 +145,7 @@ func (f *Fetched) add(h *recordbatch.Header, body []byte, from int64, open *abor
 	return nil
 }
 
-// take decodes records of a run until f has piece records, and leaves the rest to f.More.
+// take decodes records of r until len(f.Records) reaches piece, and leaves the rest to f.More.
 func (f *Fetched) take(r run, piece int) error {
 	size := len(r.body)
 	records, err := r.read(f.Records, piece, &headerSlab{})

@@ -4,9 +4,9 @@ package batch
 
 import "sync/atomic"
 
-// A FetchBuffer is the reference-counted memory of a fetch response, shared by its partitions. The memory is reused
-// once every share is returned. Returning a share is optional; without it, the garbage collector frees the memory. The
-// methods of a nil FetchBuffer do nothing.
+// A FetchBuffer is the reference-counted memory of a fetch response. Each partition of the response holds a reference,
+// called a share. The memory is reused once every share is returned. Returning a share is optional; without it, the
+// garbage collector frees the memory. The methods of a nil FetchBuffer do nothing.
 type FetchBuffer struct {
 	shares atomic.Int32
 	free   func()
@@ -23,7 +23,7 @@ func (l *FetchBuffer) Share() *FetchBuffer {
 	return l
 }
 
-// Return releases a share. Its keys and values must not be used afterwards.
+// Return releases a share. Its holder must not use keys and values from the buffer afterwards.
 func (l *FetchBuffer) Return() {
 	if l != nil && l.shares.Add(-1) == 0 {
 		l.free()

@@ -16,13 +16,13 @@ const (
 	lentHeaders = 2048 // for the first allocation, if the slab lends its headers
 )
 
-// A headerSlab allocates the headers of neighboring records from shared memory. The memory is never reused, unless the
-// slab lends its headers (see [Unread.LendHeaders]).
+// A headerSlab allocates the headers of neighboring records from shared memory. Normally that memory is never reused. A
+// slab that lends its headers (see [Unread.LendHeaders]) hands them out only until its method reuse is called.
 type headerSlab struct {
 	bytes   []byte        // unused part of the current allocation
-	headers []plan.Header // likewise
+	headers []plan.Header // unused part of the current allocation of headers
 	all     []plan.Header // the whole allocation, of which headers is the unused end
-	lends   bool          // header bytes point into the fetch, and headers are valid until reuse
+	lends   bool          // the slab lends its headers, and does not copy their bytes out of the fetch
 }
 
 // reuse invalidates the lent headers and reuses their memory.
@@ -32,7 +32,7 @@ func (m *headerSlab) reuse() {
 	}
 }
 
-// grow allocates space for n headers, and for as many again for each of the remaining records.
+// grow allocates space for a record's n headers. Within limits, it adds the same space for each record that follows.
 func (m *headerSlab) grow(n, records int) {
 	size := min(n*records, slabHeaders)
 	if m.lends { // double until all headers that are lent at one time fit
@@ -66,8 +66,8 @@ func (m *headerSlab) read(src []byte, n int64, records int) []plan.Header {
 		key, at := field(src, at, size)
 		size, at = uvarint(src, at)
 		headers[i].Value, end = field(src, at, size)
-		// A string conversion would allocate for each header. The bytes cannot change, because no value's capacity
-		// reaches them.
+		// A string conversion would allocate for each header. The key's bytes cannot change: appending to a header's
+		// value does not overwrite them, because each value's capacity ends with the value.
 		headers[i].Key = unsafe.String(unsafe.SliceData(key), len(key))
 	}
 	if end > len(src) {

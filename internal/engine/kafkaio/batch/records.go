@@ -19,16 +19,16 @@ type Unread struct {
 	slab    headerSlab
 }
 
-// LendHeaders allows Next to reuse the memory of headers. The caller may then use headers only until the next call, and
-// no longer than their keys and values. u may be nil.
+// LendHeaders allows Next to reuse the memory of headers. The headers that Next returns are then valid only until the
+// next call, and only as long as the keys and values of their records. u may be nil.
 func (u *Unread) LendHeaders() {
 	if u != nil {
 		u.slab.lends = true
 	}
 }
 
-// Next decodes the next records, at most the piece given to [Begin]. After an error, which wraps [ErrCorrupt], no
-// records remain.
+// Next decodes the next records. Their number is limited by the argument piece of [Begin]. After an error, which wraps
+// [ErrCorrupt], no records remain.
 func (u *Unread) Next() ([]plan.Raw, error) {
 	records := newRecords(min(u.piece, u.records))
 	u.slab.reuse()
@@ -127,7 +127,7 @@ func (r *run) read(dst []plan.Raw, limit int, slab *headerSlab) ([]plan.Raw, err
 }
 
 // uvarint reads the number at src[at], and returns the position after it. On failure the position is beyond len(src),
-// so all later reads fail too. Unlike with a [reader], the position stays in a register.
+// so all later reads fail too. It is faster than a [reader], because the position can stay in a register.
 func uvarint(src []byte, at int) (u uint64, next int) {
 	for shift := 0; uint(at) < uint(len(src)) && shift < 64; shift += 7 {
 		b := src[at]
@@ -139,8 +139,8 @@ func uvarint(src []byte, at int) (u uint64, next int) {
 	return 0, len(src) + 1
 }
 
-// field returns the bytes at src[at] whose size is given in zigzag form, or nil if the size is negative. It fails like
-// [uvarint].
+// field returns the bytes that start at src[at]. size is their length, zigzag-encoded; a negative length yields nil. On
+// failure the returned position is beyond len(src).
 func field(src []byte, at int, size uint64) (b []byte, next int) {
 	if size&1 != 0 || at > len(src) {
 		return nil, at

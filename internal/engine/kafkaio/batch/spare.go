@@ -11,8 +11,8 @@ import (
 // minSpare is the smallest capacity for which a slice of records is pooled.
 const minSpare = 256
 
-// spares pools cleared slices of records. With short records, such a slice takes as much memory as the fetch that it
-// points into.
+// spares pools cleared slices of decoded records. Pooling pays off: if records are short, such a slice takes as much
+// memory as their fetched bytes.
 var spares sync.Pool
 
 // Recycle pools a slice of records for a later [Decode]. It does not touch the bytes of their keys, values and headers.

@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/bufpool"
 )
 
-// Unpackers is the memory pool for a franz-go decompressor, which keeps the client's size limit and codecs in force. It
-// routes each request for memory to the [Unpacker] that is decompressing that batch; other batches get newly allocated
-// memory. The zero value is ready to use.
+// Unpackers is a memory pool for franz-go's decompressor. Using that decompressor keeps the client's size limit and
+// codecs in force. When the decompressor requests memory for a batch, Unpackers routes the request to the [Unpacker]
+// that is decompressing the batch. Other batches get newly allocated memory. The zero value is ready to use.
 type Unpackers struct {
 	mu   sync.Mutex
 	busy map[*byte]*Unpacker // by the address of the compressed bytes
@@ -54,8 +54,9 @@ func (p *Unpackers) For(codecs kgo.Decompressor, fetched int) *Unpacker {
 	return &Unpacker{pool: p, codecs: codecs, left: fetched}
 }
 
-// An Unpacker decompresses the batches of one partition of a fetch next to each other into pooled memory. The first
-// batch is allocated separately, and its compression ratio predicts how much the others need.
+// An Unpacker decompresses the batches that one fetch returned for one partition, and packs the results into pooled
+// blocks of memory. The first batch is allocated separately, and its compression ratio predicts how much the others
+// need.
 type Unpacker struct {
 	pool   *Unpackers
 	codecs kgo.Decompressor
@@ -63,7 +64,7 @@ type Unpacker struct {
 	growth float64 // compression ratio of the last batch
 	free   []byte  // empty; its capacity is the rest of the newest block
 	taken  []*[]byte
-	spare  int // bytes of taken that hold no batch
+	spare  int // bytes of the blocks in taken that hold no batch
 }
 
 // Decompress implements kgo.Decompressor.
@@ -97,7 +98,7 @@ func (u *Unpacker) End(f *Fetched) {
 	}
 	taken, fetch := u.taken, f.Buffer
 	f.Buffer = NewFetchBuffer(func() {
-		fetch.Return() // uncompressed batches still point into the fetch
+		fetch.Return() // held until now, because uncompressed batches point into the fetch buffer
 		for _, memory := range taken {
 			if invariant.Enabled { // lets tests catch a use after the return
 				clear((*memory)[:cap(*memory)])

@@ -4,18 +4,19 @@ package fetchstate
 
 import "math/bits"
 
-// A broker returns a batch that exceeds the partition's byte limit only if it is the first batch of the response. With
-// hundreds of partitions, each partition's share of the memory is smaller than a typical batch, so a whole fetch would
-// return only one batch. Each partition therefore requests at least the batch size of its topic. A batch would be
-// returned whole anyway.
+// Each partition of a fetch requests at least the batch size of its topic, even if that exceeds its share of the
+// memory. The reason is that a broker returns a batch larger than the partition's byte limit only as the first batch of
+// the response. With hundreds of partitions, each share is smaller than a typical batch, so a whole fetch would return
+// only one batch. A lower limit would not make that batch smaller, because brokers return batches whole.
 
 const (
 	lengthEnd     = 12      // a batch's length field counts the bytes from this position on
 	maxBatchBytes = 1 << 29 // larger batches count as this size
 )
 
-// noteBatches records the batch size of each topic with records: the largest first batch of any of its partitions. The
-// size is rounded up to a power of two, because each change must be sent to the fetch session.
+// noteBatches records the batch size of each topic that has returned records. It looks at the first batch of each
+// partition, and takes the largest. The size is rounded up to a power of two so that it rarely changes, because each
+// change must be sent to the broker's fetch session.
 func (s *Set) noteBatches(items []Item, results []*Result) {
 	if results == nil {
 		return
@@ -41,8 +42,9 @@ func (s *Set) batchBytesOf(topic string) *int32 {
 	return s.batchBytes[topic]
 }
 
-// Bound raises the byte limit of each partition whose batches exceed partitionBytes to its batch size, up to most. It
-// reports whether it has raised any.
+// Bound sets the byte limits of a request's partitions. The normal limit is partitionBytes. A partition whose batches
+// are larger gets its batch size as the limit, capped at the argument most. Bound reports whether any limit exceeds
+// partitionBytes.
 func (r *Request) Bound(partitionBytes, most int32) (exceeds bool) {
 	for i := range r.items {
 		if it := &r.items[i]; it.batchBytes <= partitionBytes {

@@ -23,7 +23,7 @@ import (
 //	              ^                                           |
 //	              \------------- offset out of range <--------/
 //
-// All states but the first need a leader. A paused partition is not fetched.
+// Each state after "assigned" needs to know the partition's leader. A paused partition is not fetched.
 type cursor struct {
 	part   assign.Partition
 	term   uint64 // changes whenever responses in flight must be ignored
@@ -38,13 +38,13 @@ type cursor struct {
 	checkEpoch bool  // first ask the leader whether its log has that record (KIP-320)
 
 	id           [16]byte // the topic id, from the metadata
-	pinned       bool     // fetched under id, so another id means that the topic was recreated
+	pinned       bool     // a fetch has used id, so a different id means that the topic was recreated
 	leader       Leader
 	topicLeaders *TopicLeaders // the last metadata seen, even if leader was not taken from it
 	leaderless   bool          // the leader has to be looked up
 	tries        int           // consecutive failures of lookups and requests
 
-	batchBytes *int32 // shared by the topic: see noteBatches
+	batchBytes *int32 // the typical batch size of the topic, shared by its cursors: see noteBatches
 
 	busy         bool // part of a request in flight
 	emptyFetches int  // consecutive fetches that returned nothing
@@ -64,7 +64,7 @@ type Batch struct {
 	Bytes     int64              // approximate memory of Records and More
 }
 
-// A pendingBatch is a batch that is fetched but not yet taken.
+// A pendingBatch is a batch that is fetched, and that Take has not returned yet.
 type pendingBatch struct {
 	Batch
 	memory int64
@@ -116,7 +116,7 @@ func NewSet(keepBytes int64) *Set {
 // Effects lists the work that the caller must do after reporting an event to a Set.
 type Effects struct {
 	Pollable   bool     // Take returns something
-	Leaderless []string // topics whose leaders to look up, until LeaderNeeded reports that none is needed
+	Leaderless []string // topics whose leaders must be looked up, repeatedly while LeaderNeeded says so
 	OutOfRange []Item   // offsets that are out of range; call Replace or ReplaceFailed for each
 	Nodes      []int32  // brokers for which Next may return a request now; valid until the next event
 }
@@ -145,7 +145,7 @@ func (s *Set) Assign(parts []assign.Partition) {
 func (s *Set) Drop(parts []assign.Partition) {
 	for _, p := range parts {
 		if c := s.parts[p]; c != nil {
-			s.touch(c.leader.Node) // its pending batch may have blocked the other partitions
+			s.touch(c.leader.Node) // a pending batch blocks fetches on its connection, which may be free now
 			s.discard(c)
 			delete(s.parts, p)
 		}
@@ -153,7 +153,7 @@ func (s *Set) Drop(parts []assign.Partition) {
 	s.order = slices.DeleteFunc(s.order, func(c *cursor) bool { return s.parts[c.part] != c })
 }
 
-// discard drops a cursor's pending batch, and makes the response in flight be ignored.
+// discard drops a cursor's pending batch. A response that is still in flight for the cursor will be ignored.
 func (s *Set) discard(c *cursor) {
 	s.terms++
 	s.free(c)
@@ -177,8 +177,8 @@ func (s *Set) Begin(p assign.Partition, offset int64, epoch int32) {
 	s.touch(c.leader.Node)
 }
 
-// Replace is Begin for an offset that was out of range. It does nothing if the partition has been repositioned or
-// dropped in the meantime.
+// Replace is like Begin, for a partition whose offset was out of range. It does nothing if the partition has been
+// repositioned or dropped in the meantime.
 func (s *Set) Replace(it Item, offset int64, epoch int32) {
 	if it.current() != nil {
 		s.Begin(it.Partition, offset, epoch)
@@ -221,7 +221,7 @@ func (s *Set) Pause(parts []assign.Partition) {
 			if s.keepBytes > 0 && s.keptBytes > s.keepBytes {
 				s.refetch(c)
 			}
-			s.touch(c.leader.Node) // a paused cursor's pending batch does not block the other partitions
+			s.touch(c.leader.Node) // its pending batch no longer blocks fetches on its connection
 		}
 	}
 }
@@ -327,7 +327,8 @@ func (s *Set) startLookups() []string {
 }
 
 // LeaderNeeded reports whether any partition of a topic needs a leader. failures is the lowest count of consecutive
-// failures among those partitions. stale reports that a request to a leader from cached has failed.
+// failures among those partitions. cached is the caller's metadata of the topic, and stale reports that one of those
+// partitions has already tried it without success.
 //
 // Once needed is false, the caller stops its lookups. Effects lists the topic again when necessary.
 func (s *Set) LeaderNeeded(topic string, cached *TopicLeaders) (failures int, stale, needed bool) {
@@ -356,9 +357,9 @@ func (s *Set) SetLeaders(topic string, t *TopicLeaders) {
 	}
 }
 
-// olderTries is the number of failures after which a leader with an older epoch than the known one is accepted. The
-// metadata may come from a lagging broker, but a cluster that was restored from a backup really does continue with
-// older epochs.
+// olderTries is the number of failures after which a cursor accepts a leader whose epoch is older than the one it
+// knows. Such metadata usually comes from a lagging broker and is ignored. But a cluster that was restored from a
+// backup really does continue with older epochs.
 const olderTries = 5
 
 func (s *Set) setLeader(c *cursor, t *TopicLeaders) {

@@ -24,8 +24,8 @@ const (
 	Fetch
 )
 
-// A Request is a request to send to a broker. The fetches of a connection take turns using two buffers for their items.
-// So the items of a fetch stay valid during the next fetch on that connection, and the one after that overwrites them.
+// A Request is a request to send to a broker. The fetches of a connection alternate between two buffers for their
+// items. So the items of fetch n stay valid during fetch n+1, and fetch n+2 overwrites them.
 type Request struct {
 	Kind Kind
 	Conn Conn
@@ -49,7 +49,7 @@ const (
 	backlogWait = 2 * time.Millisecond   // used instead while there is a backlog; each empty fetch adds the same again
 )
 
-// Wait returns how long the broker may wait for records, up to most.
+// Wait returns how long the broker may wait for records. The argument most is the upper limit.
 func (r *Request) Wait(most time.Duration) time.Duration {
 	switch {
 	case !r.Conn.Second:
@@ -97,12 +97,13 @@ func (s *Set) connState(conn Conn) *connState {
 	return s.conns[conn]
 }
 
-// Idle is a quick check that Next has nothing for a connection. It may return false although Next has nothing.
+// Idle is a quick check before Next. If it returns true, Next has no request for the connection. If it returns false,
+// Next may or may not have one.
 func (s *Set) Idle(conn Conn) bool {
 	return conn.Second && !s.connState(Conn{Node: conn.Node}).fetching || s.busy == len(s.order)
 }
 
-// Next returns the request to be sent over a connection now. Done ends it.
+// Next returns the request to send over a connection now. The caller reports the response with Done.
 func (s *Set) Next(conn Conn) Request {
 	if s.Idle(conn) {
 		return Request{Conn: conn}

@@ -29,7 +29,7 @@ type Result struct {
 	// For Fetch:
 	batch.Fetched
 	end      int64 // the last stable offset
-	hasBytes bool  // even if the bytes hold no complete batch
+	hasBytes bool  // the response has bytes for the partition, though perhaps no complete batch
 	first    int32 // size of the first batch
 }
 
@@ -66,8 +66,8 @@ func (r *Request) EpochResults(resp *kmsg.OffsetForLeaderEpochResponse) []*Resul
 	return results
 }
 
-// Truncated calls f for each partition whose leader's log was truncated below the read position. was is the offset that
-// was to be read next, and to is the offset at which the logs diverge.
+// Truncated calls f for each partition whose leader's log was truncated below the read position. The argument was is
+// the offset that would have been read next. The argument to is the offset at which the log was truncated.
 func (r *Request) Truncated(results []*Result, f func(p assign.Partition, was, to int64)) {
 	for i, a := range results {
 		if it := &r.items[i]; r.Kind == EpochEnds && a != nil && a.err == nil && a.offset >= 0 && a.offset < it.Offset {
@@ -124,8 +124,8 @@ func (it *Item) result(rp *kmsg.FetchResponseTopicPartition, decode Decode) *Res
 	return a
 }
 
-// Yield returns a lower bound on the number of records in the results of a fetch of up to maxBytes, and whether the
-// broker may have more.
+// Yield summarizes the results of a fetch that asked for up to maxBytes. records is a lower bound on the number of
+// records, and behind reports whether the broker may have more.
 func Yield(results []*Result, maxBytes int32) (records int, behind bool) {
 	stored := 0
 	for _, a := range results {
@@ -133,7 +133,7 @@ func Yield(results []*Result, maxBytes int32) (records int, behind bool) {
 			records, stored, behind = records+len(a.Records), stored+a.Stored, behind || a.Next < a.end
 		}
 	}
-	return records, behind || stored >= int(maxBytes)/2 // partitions that did not fit have no bytes
+	return records, behind || stored >= int(maxBytes)/2 // a large response may have left partitions out
 }
 
 // Done ends a request. results has an element for each partition, which is nil if the broker omitted the partition.
@@ -181,11 +181,11 @@ func (s *Set) loseOffset(c *cursor) {
 	s.discard(c)
 	c.begun, c.checkEpoch = false, false
 	s.outOfRange = append(s.outOfRange, c.item())
-	s.needLeader(c) // the lookup delays the next try, in case that is out of range too
+	s.needLeader(c) // the lookup delays the next fetch, in case the new offset is out of range too
 }
 
-// checked applies the end offset of an epoch. If the leader's log ends before the cursor, the cursor moves back to the
-// offset at which the old and the new leader's logs diverge.
+// checked applies the response to an EpochEnds request. If the epoch of the last record read ends before the cursor's
+// offset, the log was truncated, and the cursor moves back to the end of that epoch.
 func (s *Set) checked(c *cursor, a *Result) {
 	c.checkEpoch = false
 	switch {
@@ -199,7 +199,7 @@ func (s *Set) checked(c *cursor, a *Result) {
 // fetched advances a cursor past the fetched records. If the partition was paused in the meantime, the records are kept
 // as far as keepBytes allows, and are otherwise fetched again.
 func (s *Set) fetched(c *cursor, conn Conn, it *Item, a *Result, progress bool) {
-	c.pinned = true // only a fetch names the topic by its id
+	c.pinned = true // unlike an EpochEnds request, a fetch has named the topic by its id
 	if a.Next <= it.Offset {
 		if a.hasBytes && !progress {
 			s.needLeader(c) // an incomplete batch; the lookup delays the next try

@@ -14,16 +14,16 @@ import (
 	"github.com/millrace/millrace/internal/kafka/zerocopy"
 )
 
-// minSessionPartitions is the number of partitions from which a fetch asks for a session. Brokers have a limited number
-// of sessions.
+// A fetch asks for a session only if it has at least minSessionPartitions partitions, because brokers keep a limited
+// number of sessions.
 const minSessionPartitions = 16
 
 // ErrSessionLost reports that the broker has rejected an incremental fetch. The request can be sent again immediately.
 var ErrSessionLost = errors.New("the fetch session has ended")
 
 // A Session builds the fetch requests of one connection and reads their responses. Once the broker keeps a fetch
-// session (KIP-227), a request lists only the partitions that changed since the previous request, and a response only
-// those with new data. After an error or a missing response, the next request lists all partitions again. The zero
+// session (KIP-227), a request lists only the partitions that changed since the previous request, and a response lists
+// only those with new data. After an error or a missing response, the next request lists all partitions again. The zero
 // value is ready to use.
 type Session struct {
 	Disabled bool // never ask for a session
@@ -55,7 +55,7 @@ func (s *Session) Request(r *Request, partitionBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.IsolationLevel, req.SessionID, req.SessionEpoch = -1, 1, s.id, s.epoch
 	if slices.ContainsFunc(r.items, func(it Item) bool { return it.id == [16]byte{} }) {
-		req.Version = zerocopy.LastWithNames // even without topics: a session cannot switch between names and ids
+		req.Version = zerocopy.LastWithNames // also without topics: a session cannot switch between names and ids
 	}
 	req.Topics = fetchTopics(named, r.turn, partitionBytes)
 	for run := range byTopic(dropped) {
@@ -68,8 +68,9 @@ func (s *Session) Request(r *Request, partitionBytes int32) *kmsg.FetchRequest {
 	return req
 }
 
-// differences returns the items that are new or changed, and the known items that are missing. It returns false if
-// nothing is known, or if a topic was recreated.
+// differences compares the items of a new request with those that the broker's session knows. It returns the items that
+// are new or changed, and the known items that the request no longer has. ok is false if nothing is known, or if a
+// topic was recreated.
 func differences(known, items []Item) (changed, dropped []Item, ok bool) {
 	if known == nil {
 		return nil, nil, false

@@ -50,8 +50,8 @@ type log struct {
 	open  map[int64]bool  // offsets of records in open transactions
 }
 
-// goroutines is a sync.WaitGroup that allows Go during Wait. Connections close one at a time, and the remaining ones
-// keep starting goroutines.
+// goroutines is like sync.WaitGroup, but allows a call of Go during Wait. That is needed because connections close one
+// at a time, and the remaining ones keep starting goroutines.
 type goroutines struct {
 	mu    sync.Mutex
 	ended *sync.Cond
@@ -253,17 +253,19 @@ func (c *Cluster) Topic(name string) (kafkaio.Topic, map[string]string) {
 	return kafkaio.Topic{}, nil
 }
 
-// Fault installs a function that is called before each operation of a connection, and whose error fails the operation.
-// The steps include "append", "ack", "commit", "committed", "ranges", "ends", "read" and "delete", and for transactions
-// "begin", "fence" and "end", which comes after the transaction is committed. fn is called without a lock and may call
-// Kill. Nil removes the function.
+// Fault installs fn, which is called before each operation of a connection. If fn returns an error, the operation
+// fails. fn is called without a lock and may call Kill. A nil fn removes the fault.
+//
+// step names the operation. The steps include "append", "ack", "commit", "committed", "ranges", "ends", "read" and
+// "delete". Transactions add "begin", "fence" and "end". The step "end" comes after the transaction is committed, so an
+// error there simulates a lost response.
 func (c *Cluster) Fault(fn func(step string, p kafkaio.Partition) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fault = fn
 }
 
-// Hold holds acknowledgements back until it is called with false.
+// Hold(true) makes the cluster withhold the acknowledgements of records, and Hold(false) releases them.
 func (c *Cluster) Hold(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -314,7 +316,7 @@ func (c *Cluster) kill(lose bool, which func(k *conn) bool) {
 			}
 		}
 		for _, l := range c.producers {
-			if l.k == k { // its transactions time out
+			if l.k == k { // abort its transactions, as their timeout would
 				l.abort(kafkaio.ErrClosed)
 			}
 		}
@@ -323,7 +325,7 @@ func (c *Cluster) kill(lose bool, which func(k *conn) bool) {
 	c.cond.Broadcast()
 }
 
-// Wait waits until the handlers that rebalances have called have returned.
+// Wait waits until all rebalance handlers have returned.
 func (c *Cluster) Wait() { c.wg.Wait() }
 
 // log returns a partition's log, or nil if there is none.
@@ -334,7 +336,7 @@ func (c *Cluster) log(p kafkaio.Partition) *log {
 	return nil
 }
 
-// wait blocks until ready returns true, ctx ends, or the connection ends. c.mu must be held.
+// wait blocks until the function ready returns true, ctx ends, or the connection ends. c.mu must be held.
 func (c *Cluster) wait(ctx context.Context, k *conn, ready func() bool) error {
 	stop := context.AfterFunc(ctx, func() {
 		c.mu.Lock()

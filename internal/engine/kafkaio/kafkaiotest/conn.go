@@ -241,7 +241,8 @@ func (k *conn) Settled(ctx context.Context, parts []kafkaio.Partition, waits fun
 	return ends, err
 }
 
-// begin is the default of kafkaio.MemberConfig.Begin.
+// begin is the default of kafkaio.MemberConfig.Begin. It returns each partition's committed offset, or else its log
+// start.
 func (k *conn) begin(ctx context.Context, parts []kafkaio.Partition) map[kafkaio.Partition]kafkaio.Position {
 	at, err := k.Committed(ctx, parts)
 	for _, p := range parts {
@@ -252,7 +253,8 @@ func (k *conn) begin(ctx context.Context, parts []kafkaio.Partition) map[kafkaio
 	return at
 }
 
-// start is the default of kafkaio.MemberConfig.Gone.
+// start is the default of kafkaio.MemberConfig.Gone, which replaces an offset that is out of range. It returns the log
+// start.
 func (k *conn) start(ctx context.Context, p kafkaio.Partition, _ kafkaio.Position) (kafkaio.Position, error) {
 	ranges, err := k.Ranges(ctx, []kafkaio.Partition{p})
 	return kafkaio.Position{Offset: ranges[p].Start, Epoch: -1}, err
@@ -317,7 +319,8 @@ func (k *conn) Find(ctx context.Context, p kafkaio.Partition, offset int64) (fou
 	return found, err
 }
 
-// Members implements kafkaio.Cluster. It lists no members, because all are of the current release.
+// Members implements kafkaio.Cluster. The engine uses the list to find members of older releases. This cluster has
+// none, so the list is empty.
 func (k *conn) Members(context.Context) ([]assign.Member, error) { return nil, nil }
 
 // Yield implements kafkaio.Cluster.

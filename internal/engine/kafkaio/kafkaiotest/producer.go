@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// producer appends records immediately and acknowledges them at a barrier. Its fields are guarded by the cluster's
-// lock.
+// producer appends records to the logs immediately, and acknowledges them only when Barrier is called. Its fields are
+// guarded by the cluster's lock.
 type producer struct {
 	k       *conn
 	err     error
@@ -104,7 +104,7 @@ func (l *producer) Barrier(done func(error)) {
 			err = l.failure()
 		}
 		if err == nil {
-			n := max(0, before-l.acked) // another barrier may have been reached since
+			n := max(0, before-l.acked) // another call of Barrier may have acknowledged some of them
 			for _, a := range l.unacked[:n] {
 				a.dest.Acked(a.offset)
 			}

@@ -55,7 +55,7 @@ type txnProducer struct {
 	err      error
 	closed   bool
 	open     *transaction
-	cut      *transaction // the transaction that is being committed
+	cut      *transaction // the transaction that Cut has ended and that is not committed yet
 	held     []pending    // records for the next transaction, held while cut is set
 	amending bool
 }
@@ -242,7 +242,8 @@ func (l *txnProducer) rejection(m *member, offsets map[kafkaio.Partition]kafkaio
 	return nil
 }
 
-// apply commits the transaction that was cut, with the offsets, and begins the next one. The lock must be held.
+// apply commits the offsets and the transaction that Cut has ended, and begins the next transaction. The lock must be
+// held.
 func (l *txnProducer) apply(m *member, offsets map[kafkaio.Partition]kafkaio.Position) {
 	c := l.k.c
 	c.finish(l.cut, true)

@@ -13,14 +13,14 @@ import (
 // session timeout, or if the member does not rejoin within the rebalance timeout. The member learns this only from its
 // next heartbeat response. Until then, its writes could overwrite the state of the next owner.
 //
-// The lease counts from the time at which the last successful heartbeat was sent. That is safe, because the group
-// received the heartbeat later.
+// The lease starts at the time when the last successful heartbeat was sent. The group's timeout starts later, when it
+// receives that heartbeat, so the lease always ends first.
 type Lease struct {
 	session, rebalance time.Duration
 
 	asked   time.Time // send time of the heartbeat in flight; zero: none
 	heard   time.Time // send time of the last successful heartbeat; zero: none since End
-	settled time.Time // the same for the last heartbeat outside of a rebalance
+	settled time.Time // like heard, but only for heartbeats outside of a rebalance
 }
 
 // NewLease returns the lease of a member with the given session and rebalance timeouts.
@@ -80,8 +80,8 @@ func (l *Lease) Silence(now time.Time) time.Duration {
 }
 
 // between returns the elapsed time by the monotonic clock or the wall clock, whichever is longer. The monotonic clock
-// runs while a process is stopped, but may stand still while the machine sleeps; the wall clock is corrected after a
-// sleep. A wall clock that jumps forward by mistake costs only an extra heartbeat.
+// alone is not enough: it may stand still while the machine sleeps, whereas the wall clock is corrected after a sleep.
+// A wall clock that jumps forward by mistake costs only an extra heartbeat.
 func between(then, now time.Time) time.Duration {
 	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
 }

@@ -31,7 +31,7 @@ type Core struct {
 	matchedHash uint64                   // the last join's hash of the topics that match patterns
 	owned       map[assign.Partition]int // the value of terms when each partition was assigned
 	terms       int                      // counts calls of Assigned
-	read        bool                     // an assignment has been read, so later ones were made for this process
+	read        bool                     // Read has succeeded once; only the first assignment can be a predecessor's
 	standing    standing
 	last        assign.View
 	unserved    []string
@@ -60,7 +60,8 @@ func (c *Core) Subscribe(subs []assign.Sub, gone []string) {
 }
 
 // Join returns the subscription metadata for a JoinGroup request. owned lists the partitions that the member owned in
-// generation, which is -1 if there is none; Join retains the map. d is the member's own data, whose Subs Join fills in.
+// the given generation; Join retains the map. generation is -1 if the member has not been in one. d is the data that
+// the member reports about itself, and Join fills in d.Subs.
 func (c *Core) Join(topics []string, owned map[string][]int32, generation int32, d assign.Data) []byte {
 	d.Subs = c.subs
 	c.claimed, c.matchedHash = owned, assign.MatchedHash(c.subs)
@@ -87,9 +88,9 @@ type Assignment struct {
 	// Skipped is the error if Data could not be decoded. The partitions are valid anyway.
 	Skipped error
 	// Again reports that the member must rejoin although it loses no partition. This happens when a restarted static
-	// member receives its predecessor's assignment, in three cases: other members wait for partitions that the
-	// predecessor had to release; the predecessor did not know topics that this process knows; or it may have run other
-	// sub-topologies.
+	// member receives the assignment of its predecessor, the process that had the same instance id. There are three
+	// cases: other members wait for partitions that the predecessor had to release; the predecessor did not know topics
+	// that this process knows; or the predecessor may have run other sub-topologies.
 	Again bool
 }
 
@@ -133,7 +134,7 @@ func (c *Core) Released(parts ...assign.Partition) {
 	}
 }
 
-// loses reports whether any partition is in before and not in after.
+// loses reports whether the first map has a partition that the second lacks.
 func loses(before, after map[string][]int32) bool {
 	for t, nums := range before {
 		left := make(map[int32]bool, len(after[t]))

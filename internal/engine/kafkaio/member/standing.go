@@ -10,9 +10,9 @@ type standing struct {
 }
 
 // Stands records the client's current member id and generation, and reports whether the member still owns its
-// partitions. It does not if it has a new id or has missed a generation: other members may have owned the partitions in
-// between, even if the next rebalance assigns them to this member again. From then on the member owns nothing, and
-// Stands returns false until Lost is called.
+// partitions. A member that has a new id or has missed a generation has lost them, even if the next rebalance assigns
+// them to it again: other members may have owned them in between. From then on the member owns nothing, and Stands
+// returns false until Lost is called.
 func (c *Core) Stands(id string, generation int32) bool {
 	s := &c.standing
 	if len(c.owned) > 0 && (id != s.id || generation > s.generation+1) {
