@@ -20,11 +20,11 @@ type connectors interface {
 	prometheus.Collector
 	// CreateTopics creates the missing topics of the sources.
 	CreateTopics(ctx context.Context, cluster kafkaio.Cluster) error
-	// Run returns when ctx has ended and the connectors have stopped, or when their worker fails.
+	// Run runs the connectors. It returns when ctx has ended and they have stopped, or when running them fails.
 	Run(ctx context.Context, cluster kafkaio.Config, instance string, atLeastOnce bool, log *slog.Logger) error
 }
 
-// runConnectors runs the connectors as long as the application runs. If their worker fails, the application fails.
+// runConnectors runs the connectors as long as the application runs. If their Run fails, the application fails.
 func (a *App) runConnectors(cfg Config) {
 	instance.Of(a).Go(func(ctx context.Context) {
 		ctx, stop := context.WithCancel(ctx)

@@ -66,15 +66,15 @@ func (pc *Context[K, V]) WallTime() int64 { return pc.scope().WallTime() }
 // A Cancel stops a timer. It may be called from the timer's function, and more than once.
 type Cancel func()
 
-// EveryStreamTime starts a timer (a punctuation, in Kafka Streams) that calls fn with the stream time after the first
-// record, and then after each record that advances stream time past a multiple of every. If stream time skips several
-// multiples, fn is called once. A restarted task continues the same schedule.
+// EveryStreamTime starts a timer (a punctuation, in Kafka Streams) that calls fn with the stream time. It fires after
+// the first record, and then after each record that advances stream time past a multiple of the interval every. If
+// stream time skips several multiples, fn is called once. A restarted task continues the same schedule.
 func (pc *Context[K, V]) EveryStreamTime(every time.Duration, fn func(at int64) error, options ...Anchor) Cancel {
 	return pc.schedule(plan.Schedule{Every: every.Milliseconds(), Start: plan.NoTime}, fn, options)
 }
 
-// EveryWallTime starts a timer that calls fn with the wall-clock time at intervals of every, first after one interval.
-// If the task misses several intervals, fn is called once.
+// EveryWallTime starts a timer that calls fn with the wall-clock time once per interval. The first call comes after one
+// interval. If the task misses several intervals, fn is called once.
 func (pc *Context[K, V]) EveryWallTime(every time.Duration, fn func(at int64) error, options ...Anchor) Cancel {
 	return pc.schedule(plan.Schedule{Wall: true, Every: every.Milliseconds(), Start: plan.NoTime}, fn, options)
 }

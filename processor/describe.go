@@ -25,7 +25,8 @@ type SubDescription struct {
 	Stores []StoreDescription `json:"stores"`
 	Global bool               `json:"global,omitempty"` // it fills a global table, and runs once on every instance
 
-	Topology string `json:"topology,omitempty"` // the name given to AddTopology; no topic, store or task depends on it
+	// Topology is the name given to AddTopology. It is not part of the name of any topic, store or task.
+	Topology string `json:"topology,omitempty"`
 }
 
 // A NodeDescription describes an operator.
@@ -61,8 +62,9 @@ type StoreRules struct {
 	GraceMs     int64  `json:"graceMs,omitzero"`
 	OnClose     bool   `json:"onClose,omitzero"`     // results are emitted when their windows close
 	RetentionMs int64  `json:"retentionMs,omitzero"` // how long rows are kept; 0 is forever
-	// Stamps identify the count windows or patterns that the rows belong to, separated by semicolons. Reading a row
-	// with another stamp is an error, unless DropsOthers is set.
+	// Stamps identify the definitions of the count windows or patterns for which rows are written, and are separated by
+	// semicolons. Each row carries a stamp. Reading a row whose stamp is not listed is an error, unless DropsOthers is
+	// set.
 	Stamps      string `json:"stamps,omitempty"`
 	DropsOthers bool   `json:"dropsOthers,omitzero"`
 }
@@ -70,8 +72,8 @@ type StoreRules struct {
 // An EncodingDescription lists the fields of a type that a store or a topic holds.
 type EncodingDescription struct {
 	Name string `json:"name"`
-	// Versions maps the path of each field to its type, for each version that serde.Upgrade converts and then for the
-	// current one. A map is empty if the fields of that version are unknown.
+	// Versions has one map per version of the type: first the old versions that serde.Upgrade converts, and then the
+	// current one. Each maps the path of a field to its type, and is empty if the fields of that version are unknown.
 	Versions []map[string]string `json:"versions"`
 }
 

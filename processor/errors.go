@@ -16,7 +16,7 @@ var ErrFenced = kafkaio.ErrFenced
 // ErrInUse reports that another process uses the same state directory.
 var ErrInUse = engine.ErrInUse
 
-// ErrNotCommitted reports that a source that may start only at a committed offset has found none.
+// ErrNotCommitted reports that a source has no committed offset, although it is configured to start only at one.
 var ErrNotCommitted = engine.ErrNotCommitted
 
 // ErrInputDeleted reports that records of a source topic were deleted before the application read them. See

@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/opaque"
 )
 
-// A Policy decides what happens to a record that cannot be decoded, at which a function of the program returns an error
-// or panics, or that cannot be written. Set it for the application in [Config], or for one operator with its OnError
-// method. The zero value is [Fail].
+// A Policy decides what happens to a record that fails. A record fails if it cannot be decoded, if a function of the
+// program returns an error or panics for it, or if it cannot be written. Set a policy for the application in [Config],
+// or for one operator with its OnError method. The zero value is [Fail].
 //
 // A policy that skips a record skips it only in the failed operator. Other branches of the topology still process the
 // record, and earlier writes to stores remain. Every skipped record is counted and logged.
@@ -33,10 +33,10 @@ func DeadLetter(topic string) Policy {
 	return Policy{opaque.New(plan.Policy{Action: plan.DeadLetter, Topic: topic})}
 }
 
-// Retry calls a function that has returned an error again, up to times times, before p applies. The delay starts at
-// backoff and doubles up to 30 s; the worker's other records wait meanwhile. Anything that the function forwarded or
-// stored before it failed is repeated. Only returned errors are retried (in Try operators and Process). A panic or a
-// decoding error goes to p at once.
+// Retry returns a policy that calls a failed function again, at most the given number of times, and then applies p. The
+// delay starts at backoff and doubles up to 30 s; the worker's other records wait meanwhile. Anything that the function
+// forwarded or stored before it failed is repeated. Only returned errors are retried (in Try operators and Process). A
+// panic or a decoding error goes to p at once.
 func (p Policy) Retry(times int, backoff time.Duration) Policy {
 	settings := opaque.In(&p)
 	settings.Retries, settings.BackoffMs = times, backoff.Milliseconds()

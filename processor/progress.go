@@ -46,7 +46,7 @@ type Progress struct {
 	FetchRests int64 // pauses of up to 10 ms between fetches, which let a steady flow form larger batches
 	Moves      int64 // moves of a task to another worker of this instance, when the load falls or rises
 	Workers    int   // workers that have tasks
-	// Watched is the number of other instances whose crash this one would detect before the session timeout.
+	// Watched is the number of other instances that this one monitors, to detect a crash before the session timeout.
 	// Failovers counts the crashes that it has detected.
 	Watched, Failovers int64
 	RegistryFailures   int64 // requests to a schema registry that got no response
@@ -90,7 +90,7 @@ type TaskProgress struct {
 
 	StreamTime int64 // the highest timestamp seen, in ms since the Unix epoch; negative before the first record
 	// Watermarks has the event time, in ms since the Unix epoch, of each operator that closes windows or holds results
-	// back. In a partition without records it advances only when results are due.
+	// back. While the task's partition gets no records, an operator's time advances only when its results are due.
 	Watermarks map[string]int64
 	Dropped    map[Drop]int64         // dropped records, by operator and reason
 	LateTaken  map[string]int64       // late records that were routed to a Late stream, by operator
@@ -103,8 +103,8 @@ type TaskProgress struct {
 	StateMisses CacheMisses
 	// SpilledBuffers is the number of Suppress and EmitEvery buffers whose index no longer fits in memory.
 	SpilledBuffers int64
-	// Portions is positive while input waits because many results are due at once. It counts the chunks of those
-	// results that have been emitted.
+	// Portions is positive while the task emits a large set of results in chunks, during which its input waits. It
+	// counts the chunks emitted so far.
 	Portions int64
 }
 
@@ -134,14 +134,14 @@ func (p StandbyProgress) Lag() int64 { return engine.StandbyProgress(p).Lag() }
 // WatermarkProgress is the watermark of a repartition topic whose records are processed in event-time order.
 type WatermarkProgress struct {
 	Topic string
-	// Time is the event time that all writers with unprocessed input have reached, in ms since the Unix epoch. It is
-	// negative if a writer has not started.
+	// Time is the event time, in ms since the Unix epoch, reached by all tasks that write the topic and still have
+	// input to process. It is negative if one of the writing tasks has not started.
 	Time    int64
 	HeldBy  string        // the input partition that is furthest behind, such as "orders-3"
 	Stalled time.Duration // how long the watermark has not advanced
 }
 
-// A Drop is the place and the reason of dropped records.
+// A Drop identifies where records were dropped, and why.
 type Drop struct {
 	Node   string // the operator: its kind, name and file:line
 	Reason string
@@ -172,8 +172,8 @@ type StepTime struct {
 	Time    time.Duration // total for all Records
 }
 
-// CacheMisses counts the key lookups that the stores' caches could not serve, by how they were resolved, as of the
-// last commit. Scans and queries are not counted.
+// CacheMisses counts the key lookups that missed the stores' caches, as of the last commit. Each field counts one way
+// in which a miss was resolved. Scans and queries are not counted. The backing store is the database behind the caches.
 type CacheMisses struct {
 	Filtered int64 // a filter proved that the row does not exist
 	Batched  int64 // the key was prefetched from the backing store, together with others
@@ -200,7 +200,8 @@ type QueryUse struct {
 	Scans   int           // open scans
 	Oldest  time.Duration // the age of the oldest open scan
 	Commits int64         // early commits that queries have triggered
-	// Watches is the number of open watches. WatchesBehind of them lag and read the changelog on their own.
+	// Watches is the number of open watches. WatchesBehind is how many of them lag so far that they need a changelog
+	// reader of their own.
 	Watches, WatchesBehind int64
 }
 

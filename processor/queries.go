@@ -20,8 +20,8 @@ type Queries struct {
 	TLS *tls.Config
 }
 
-// client returns the HTTP client for the other instances. Each open scan holds a connection, so many may be idle:
-// otherwise a busy service would keep closing and reopening them.
+// client returns the HTTP client for requests to the other instances. It keeps many idle connections, because each open
+// scan needs its own, and a busy service would otherwise keep closing and reopening them.
 func (q Queries) client() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		TLSClientConfig: q.TLS, MaxIdleConnsPerHost: 1024, IdleConnTimeout: time.Minute, DisableCompression: true,

@@ -57,7 +57,7 @@ func (r Rows[K, V]) Delete(key K) error { return r.store.Delete(key, r.now()) }
 // does not see those changes.
 func (r Rows[K, V]) All() *state.Scan[K, V] { return r.store.All(state.Forward) }
 
-// Range is like All, for the keys between from and to, inclusive. An absent bound leaves that end open.
+// Range is like All, but lists only the keys in [from, to]. An absent bound leaves that end open.
 func (r Rows[K, V]) Range(from, to opt.V[K]) *state.Scan[K, V] {
 	return r.store.Range(from, to, state.Forward)
 }

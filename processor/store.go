@@ -12,9 +12,9 @@ import (
 // A StoreHandle declares a store of type S. It is the result of state.KeyValue, state.Window, state.Session or state.List.
 type StoreHandle[S state.Store] interface{ state.Handle[S] }
 
-// A Store is a state store for custom operators. All operators that it is passed to run in one sub-topology, and each
-// task holds one partition of it. S is the type that [Store.In] returns: *state.KeyValueStore[K, V] for a state.KV[K,
-// V].
+// A Store is a state store for custom operators. All operators that use the same Store run in one sub-topology, and
+// each task holds one partition of the store. S is the type that [Store.In] returns, for example
+// *state.KeyValueStore[K, V] for a store declared with state.KeyValue.
 type Store[S state.Store] struct {
 	definition
 }
@@ -42,7 +42,7 @@ func AddStore[S state.Store](t *Topology, h StoreHandle[S]) *Store[S] {
 			opt.Schemas = g.Schemas
 			s, err := declared.Open(base, opt)
 			if err != nil {
-				panic(err) // tryOpen has already reported it
+				panic(err) // AddStore has already reported this error, which tryOpen returned
 			}
 			return s
 		},
@@ -79,8 +79,8 @@ type StoreRef interface{ defined }
 type defined = opaque.Holder[*plan.Store]
 
 // PerPartition declares that s does not need all records of a key in one partition, and returns s. An operator after
-// SelectKey, Map or Process can then use it without a Repartition. This suits partial sums, caches, and keys that have
-// not really changed.
+// SelectKey, Map or Process can then use s without a Repartition. This suits partial sums and caches, and cases in
+// which the earlier operator did not really change the keys.
 //
 //	byRegion.ProcessWith("presum", presum, processor.PerPartition(sums))
 func PerPartition(s StoreRef) StoreRef {

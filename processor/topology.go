@@ -37,9 +37,9 @@ func NewTopology(applicationID string) *Topology {
 // topology may read a topic that another writes, and all may join the same global table. [Topology.Check] rejects two
 // topologies that read the same topic or use the same store.
 //
-// The name appears in descriptions, errors, metrics and the console. It is not part of the names of stores and
-// repartition topics. Those names must be unique in the application, and the data stays when its operators move to
-// another topology.
+// The name given here appears in descriptions, errors, metrics and the console. It is not part of the names of stores
+// and repartition topics. So stores and repartition topics need names that are unique in the whole application, and
+// they keep their data when their operators move to another topology.
 func (t *Topology) AddTopology(name string) *Topology {
 	return &Topology{opaque.New(plan.GraphOf(t).AddTopology(name))}
 }

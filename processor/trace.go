@@ -11,14 +11,14 @@ import "github.com/millrace/millrace/processor/observe"
 // r.Headers, or a copy with the context of a span. Operators see these headers, and results and dead letters carry
 // them.
 //
-// If ended is not nil, the task calls it once all operators have processed the record and the stream-time timers that
-// it triggered have fired. err is the failure that stopped the task, or the last failure of the record that a policy
-// skipped. ended also gets an error if the task leaves the instance while the record waits for an asynchronous call or
-// for a large set of results to be emitted.
+// The Trace may also return the function ended. The task calls it once all operators have processed the record, and the
+// stream-time timers that the record triggered have fired. err is the failure that stopped the task, or else the
+// record's last failure that a policy skipped. ended also gets an error if the task leaves the instance while the
+// record waits for an asynchronous call or for a large set of results to be emitted.
 //
-// After a repartition topic, another task traces the record anew. Later rejections by the brokers are not reported, and
-// records of global tables are not traced. Workers call a Trace concurrently and wait for it, so it must be fast for
-// records that need no span. It must not panic.
+// After a repartition topic, another task traces the record anew. A Trace does not learn if the brokers later reject a
+// result, and does not see the records of global tables. Workers call a Trace concurrently and wait for it, so it must
+// be fast for records that need no span. It must not panic.
 type Trace = func(r Taken) (headers []Header, ended func(err error))
 
 // Taken is an input record as a [Trace] sees it. Its fields are Application, Task, Topic, Partition, Offset, Timestamp,

@@ -23,7 +23,8 @@ type Intercepted struct {
 	Headers    topic.Headers
 }
 
-// Taken is a record that a task has taken from one of its inputs, as a trace sees it before it is decoded.
+// Taken is an input record as a processor.Trace sees it: a task has taken it from its queue, and has not decoded it
+// yet.
 type Taken struct {
 	Application string
 	Task        TaskID

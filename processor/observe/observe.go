@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package observe declares the values that a running task hands to a program: task ids, errors, and the records that
-// interceptors and traces see. The engine creates them, so they are declared below it. Package processor has an alias
-// for each, and a program need not import this package.
+// interceptors and traces see. The engine creates them and cannot import package processor, so they are declared here.
+// Package processor has an alias for each, and a program need not import this package.
 package observe
 
 import "fmt"

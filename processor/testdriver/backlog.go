@@ -102,8 +102,8 @@ func (d *Driver) TryRun() error {
 	return d.runTimers(plan.LastTime, (*timer).reached)
 }
 
-// peek processes the pending records, and sets in.at to the event time of the input's next record. It removes an input
-// without records from the backlog.
+// peek first processes d.pending, the records that tasks have written. It then sets in.at to the event time of the
+// input's next record. If the input has no record left, peek removes it from the backlog.
 func (d *Driver) peek(in *input) (err error) {
 	for found := false; !found && err == nil; {
 		if err := d.drain(); err != nil { // includes the dead letter of a record without a valid timestamp

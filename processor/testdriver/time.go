@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// AdvanceWallClock advances the wall clock and fires the wall-clock timers that are due, each punctuation at most once.
-// It also advances the waits of RetryLater. The waits of Retry elapse without it.
+// AdvanceWallClock advances the wall clock and fires the wall-clock timers that are due. A repeating timer fires at
+// most once. The waits of RetryLater follow this clock; the waits of Retry end without a call of AdvanceWallClock.
 func (d *Driver) AdvanceWallClock(by time.Duration) {
 	d.tb.Helper()
 	d.Run()
@@ -34,9 +34,9 @@ func (d *Driver) AdvanceWallClock(by time.Duration) {
 // AdvanceStreamTime advances the event time of all inputs to a time, in ms since the Unix epoch, without a record.
 // Everything due by then happens: windows close, joins and patterns stop waiting, rows expire and punctuations run.
 //
-// Downstream of an operator that delays its results, event time lags by the largest possible delay. For example,
-// one-minute windows that emit on close are never late for an hourly sum of them, because the hourly window closes one
-// minute after its own end.
+// Downstream of an operator that delays its results, event time lags by the largest possible delay. For example, take
+// an hourly sum of one-minute windows that emit on close. The hourly window closes one minute after its own end, so the
+// result of its last minute is not late.
 func (d *Driver) AdvanceStreamTime(to int64) {
 	d.tb.Helper()
 	d.check("advance stream time", plan.CheckTime(to))
@@ -75,7 +75,8 @@ func (d *Driver) Finish() {
 	d.settle()
 }
 
-// pause simulates an idle input, as when a test inspects results. Patterns then stop waiting for earlier events.
+// pause simulates a pause in the input, as when a test inspects results. Operators that match patterns (package cep)
+// then stop waiting for out-of-order events.
 func (d *Driver) pause() {
 	d.tb.Helper()
 	for len(d.backlog) == 0 {
@@ -99,7 +100,7 @@ func (d *Driver) settle() {
 	}
 }
 
-// inEachTask calls run for each task that has a node, and then processes the results.
+// inEachTask calls the function run for each task that contains the node n, and then processes the results.
 func (d *Driver) inEachTask(n *plan.Node, doing string, run func(*task.Task) error) {
 	d.tb.Helper()
 	for _, sub := range d.plan.Subs {

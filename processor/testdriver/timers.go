@@ -10,12 +10,13 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A timer is an operator in one task whose results fall due between records.
+// A timer stands for an operator, in one task, that emits results when event time passes, as when a window closes. The
+// driver fires timers between records.
 type timer struct {
 	task.Timer
 	driver  *Driver
 	sources []*plan.Node // the sources that advance its event time
-	task    *task.Task   // the task whose inputs count; nil means all tasks
+	task    *task.Task   // only this task's inputs advance the timer; nil means the inputs of all tasks
 }
 
 func (d *Driver) findTimers() {
@@ -32,7 +33,8 @@ func (d *Driver) findTimers() {
 	}
 }
 
-// reached returns the highest event time of the partitions that advance the timer, counting their next records.
+// reached returns the highest event time among the partitions that advance the timer. The time of a partition includes
+// the record that it will process next.
 func (x *timer) reached() int64 {
 	reached := plan.NoTime
 	for topic, l := range x.driver.topics {
@@ -48,8 +50,8 @@ func (x *timer) reached() int64 {
 	return reached
 }
 
-// runTimers fires the timers in order of due time. A timer fires only if it is due by until and by the time that
-// reached returns for it.
+// runTimers fires timers in order of due time. A timer fires only if its due time is later than neither of two limits:
+// the time until, and the time that the function reached returns for that timer.
 func (d *Driver) runTimers(until int64, reached func(*timer) int64) error {
 	for {
 		first, lowest := (*timer)(nil), order.MaxKey

@@ -27,8 +27,8 @@ type log struct {
 type input struct {
 	topic     string
 	partition int32
-	rank      int
-	direct    bool // its records come before others: see [plan.Node.Direct]
+	rank      int  // breaks ties between inputs at the same event time, lowest first
+	direct    bool // its records go ahead of other pending records: see [plan.Node.Direct]
 	task      *task.Task
 	unread    []plan.Raw // not yet offered to the task
 	end       int64      // the next offset
@@ -37,11 +37,12 @@ type input struct {
 	at      int64 // the event time of its next record, during Run
 }
 
-// A pendingRecord is processed by the next drain, bypassing the backlog. It gets its offset then.
+// A pendingRecord is a written record that waits for the next call of drain, and bypasses the backlog of loaded
+// records. It gets its offset when it is processed.
 type pendingRecord struct {
 	*input
 	record  plan.Raw
-	instant plan.Instant // at which it was written
+	instant plan.Instant // the event-time position of the record that caused it
 }
 
 func (d *Driver) log(topic string) *log {

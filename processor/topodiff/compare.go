@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Check compares t with the file named by deployed, which holds the --describe=json output of the deployed version. It
-// returns an error if state or records would be lost, or if t would fail to start.
+// Check compares t with the deployed version of the program. deployed is the path of a file with that version's
+// --describe=json output. Check returns an error if state or records would be lost, or if t would fail to start.
 func Check(deployed string, t *processor.Topology) error {
 	f, err := os.Open(deployed)
 	if err != nil {
@@ -33,7 +33,7 @@ func Check(deployed string, t *processor.Topology) error {
 	return Compare(old, now).Err()
 }
 
-// Compare reports the effects of replacing the topology old with the topology now.
+// Compare reports the effects of replacing a topology. old describes the deployed version, and now the new one.
 func Compare(old, now *processor.Description) *Report {
 	c := comparison{old: index(old), now: index(now), detailed: old.Version > 0 && now.Version > 0}
 	c.resegmented = resegmented(c.old, c.now)
@@ -60,7 +60,8 @@ type comparison struct {
 
 func (c comparison) otherApplication() bool { return c.old.Application != c.now.Application }
 
-// items compares the stores or topics of one kind. compare gets nil for the version that lacks an item.
+// items compares the stores or topics of one kind, by calling the function compare for each name. If a version lacks
+// the name, compare gets nil for that version.
 func items[T any](kind string, old, now map[string]*T, compare func(it *Item, old, now *T)) []Item {
 	both := maps.Clone(old)
 	maps.Copy(both, now)

@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// encodings returns the encodings that a format fingerprint names.
+// encodings returns the descriptions of the encodings that a fingerprint names. A fingerprint is the text that
+// identifies the format of a store or topic, such as StoreDescription.Encodings.
 func (v *version) encodings(of string) []plan.EncodingDescription {
 	return plan.EncodingsIn(v.allEncodings(), of)
 }
@@ -23,12 +24,13 @@ func (v *version) allEncodings() []plan.EncodingDescription {
 	return all
 }
 
-// fields compares the types in two format fingerprints. keys is as in [plan.CompareFields].
+// fields compares the fields of the types in an old and a new fingerprint. keys names the encoding of a store's keys,
+// or is "".
 func (c comparison) fields(was, is, keys string) plan.FieldChanges {
 	return plan.CompareFields(c.old.encodings(was), c.now.encodings(is), keys)
 }
 
-// onlyRenamed reports whether two format fingerprints differ only in the name of a type.
+// onlyRenamed reports whether an old and a new fingerprint differ only in the name of a type.
 func (c comparison) onlyRenamed(was, is string) bool {
 	for _, now := range c.now.encodings(is) {
 		format, _, _ := strings.Cut(now.Name, "(")

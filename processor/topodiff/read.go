@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// maxBytes limits the size of a description, which allows about 200,000 operators.
+// maxBytes limits the size of a description. It is enough for about 200,000 operators.
 const maxBytes = 64 << 20
 
 // Read parses a program's --describe=json output: at most 64 MiB of UTF-8, or of UTF-16 with a byte-order mark.

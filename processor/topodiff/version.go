@@ -39,7 +39,8 @@ type store struct {
 	writers []*step
 }
 
-// A topic embeds the first operator that reads it, or else the first that writes it.
+// A topic is a topic of one version. The embedded step is the first operator that reads the topic or, if none does, the
+// first that writes it.
 type topic struct {
 	*step
 	sinks []*step
@@ -72,7 +73,7 @@ func index(d *processor.Description) *version {
 
 func (v *version) add(s *step, internal bool) {
 	v.steps[s.Name] = s
-	for _, name := range s.Stores { // later operators only read the store, except custom processors
+	for _, name := range s.Stores { // the first user of a store writes it, and so may any custom processor
 		if st := v.stores[name]; st != nil && (len(st.writers) == 0 || strings.HasPrefix(s.op, "process")) {
 			st.writers = append(st.writers, s)
 		}
@@ -148,8 +149,8 @@ func (v *version) feed(s *store) feed {
 	return f
 }
 
-// partitions returns the number of tasks that the tasks' repartition topics require, or 0 if none has an explicit
-// count.
+// partitions returns the task count of a sub-topology, as set by the explicit partition counts of its repartition
+// topics. It returns 0 if none of them has an explicit count.
 func (v *version) partitions(of *tasks) (n int32) {
 	for name := range of.reads {
 		n = max(n, v.repartitions[name].partitions())
