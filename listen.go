@@ -89,8 +89,8 @@ func (i *Instance) startConsole(registry prometheus.Registerer) error {
 	return nil
 }
 
-// reachable returns the address to advertise for a listener. For a wildcard address that is the first global unicast
-// address of this machine.
+// reachable returns the address to advertise for a listener. If addr is a wildcard, the advertised host is the first
+// global unicast address of this machine.
 func reachable(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || !net.ParseIP(host).IsUnspecified() {

@@ -41,12 +41,12 @@ const closeBound = 30 * time.Second
 //	                         it also bounds the Go heap, unless GOMEMLIMIT is set
 //
 // Each flag has an environment variable, such as MILLRACE_BROKERS, which applies if the flag is not given. If the
-// program defines a flag of the same name, the flag is the program's and the variable still configures Millrace. A
-// program whose topology depends on its own flags calls [ParseFlags] first.
+// program defines a flag of the same name, Millrace ignores that flag but still reads the variable. A program whose
+// topology depends on its own flags calls [ParseFlags] first.
 //
-// Unless GOGC is set, Main tunes the garbage collector: it uses GOGC=400 while the heap is small or full of pointers,
-// and a lower value beside large pointer-free state. If the program calls debug.SetGCPercent or debug.SetMemoryLimit,
-// Main stops managing that setting.
+// Unless GOGC is set, Main tunes the garbage collector. It uses GOGC=400 while the heap is small or full of pointers,
+// and a lower value if the heap holds much state without pointers. If the program calls debug.SetGCPercent or
+// debug.SetMemoryLimit, Main stops managing that setting.
 //
 // With cgo on glibc, Main also makes malloc return freed memory to the system, so that the stores stay within the
 // memory limit.
@@ -60,7 +60,8 @@ func MainWith(t *processor.Topology, cfg Config) {
 	values := parsed
 	if values == nil {
 		alone := !flag.Parsed()
-		values = s.parse(name) // even if the program has parsed already, since these flags were not defined then
+		// Parse again even if the program has called flag.Parse: Millrace's flags were not defined at that time.
+		values = s.parse(name)
 		if err := checkNoArgs(flag.Args()); alone && err != nil {
 			exit(name, err, 2)
 		}

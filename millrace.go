@@ -30,8 +30,8 @@ import (
 	"github.com/millrace/millrace/state"
 )
 
-// Config configures where a topology runs. A field with its zero value has the default that its comment states. [Main]
-// has other defaults for Data, Listen and HTTP: those of its flags.
+// Config configures where a topology runs. A field with its zero value has the default that its comment states. Under
+// [Main], Data, Listen and HTTP instead default to the defaults of --data, --listen and --http.
 type Config struct {
 	// Brokers are the host:port addresses of a Kafka cluster. Default: the bundled broker runs in this process.
 	Brokers []string
@@ -58,8 +58,9 @@ type Config struct {
 	HTTPTLS *tls.Config
 	// httpOrFree falls back to any free port if the port of HTTP is in use.
 	httpOrFree bool
-	// Engine has all other settings. Its Brokers, Dial and, if nil, Stores are filled in from this Config. With the
-	// bundled broker and at-least-once, its CommitInterval defaults to 1 s. Default: the defaults of processor.Config.
+	// Engine has all other settings. Start fills in Engine.Brokers and Engine.Dial, and Engine.Stores if that is nil.
+	// With the bundled broker and at-least-once, Engine.CommitInterval defaults to 1 s. Default: the defaults of
+	// processor.Config.
 	Engine processor.Config
 }
 
@@ -169,7 +170,7 @@ func (i *Instance) logStart(t *processor.Topology, cfg Config, engine processor.
 	i.log.Info("started", append(where, "version", version.Line())...)
 }
 
-// healthy returns the error for which the program should be restarted.
+// healthy returns an error if the program has failed and should be restarted.
 func (i *Instance) healthy() error {
 	if a := i.ready.Load(); a != nil {
 		return a.Err()
@@ -192,7 +193,7 @@ func (i *Instance) isReady() error {
 	return nil
 }
 
-// command returns a handler that applies do to the application, or fails while it is starting.
+// command returns a handler that calls the function do with the App. The handler fails while the App is starting.
 func (i *Instance) command(do func(*processor.App)) func() error {
 	return func() error {
 		a := i.ready.Load()

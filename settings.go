@@ -247,8 +247,8 @@ type flagValues map[string]string
 // withoutEnv lists the flags that have no environment variable.
 var withoutEnv = map[string]bool{"describe": true, "version": true}
 
-// recordFlags defines the flags of s in fs, except names that the program has defined itself. The result has the values
-// from the environment, and parsing fs adds those from the command line.
+// recordFlags defines the flags of s in fs, except names that the program has defined itself. The returned map holds
+// the values of the environment variables. Parsing fs later adds the values from the command line to that map.
 func (s *settings) recordFlags(fs *flag.FlagSet, env func(string) string) (flagValues, error) {
 	values := flagValues{}
 	var errs []error
@@ -268,7 +268,7 @@ func (s *settings) recordFlags(fs *flag.FlagSet, env func(string) string) (flagV
 			fs.Var(&recordedFlag{f.Value, f.Name, values}, f.Name, usage)
 			if slices.Contains([]string{"0", "0s", "false"}, f.DefValue) { // the help text states the real default
 				fs.Lookup(f.Name).DefValue = ""
-			} else if f.DefValue != "" { // package flag prints the program's own default
+			} else if f.DefValue != "" { // the program has set a default, which replaces the one in the help text
 				fs.Lookup(f.Name).Usage = defaults.ReplaceAllString(usage, "")
 			}
 		}

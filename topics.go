@@ -86,8 +86,8 @@ func tableConfigs() map[string]*string {
 }
 
 // CreateTopics creates the topics that do not exist yet, with the brokers' default replication factor, and returns once
-// they are visible. Topics of the topology's tables are compacted. It waits for unreachable brokers until ctx ends, and
-// logs a warning.
+// they are visible. Topics of the topology's tables are compacted. If the brokers are unreachable, it logs a warning
+// and waits until ctx ends.
 func (i *Instance) CreateTopics(ctx context.Context, partitions int32, names ...string) error {
 	client, err := i.NewClient(kgo.WithHooks(&waitLogger{log: i.log}))
 	if err != nil {
