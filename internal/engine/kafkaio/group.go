@@ -9,10 +9,17 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
+
+// A groupAdmin inspects the application's consumer group and removes members from it, without joining it.
+type groupAdmin struct {
+	client *kgo.Client
+	group  string
+}
 
 // Occupants lists the members of the application's group by kind. Each entry is a client id and a host.
 type Occupants struct {
@@ -24,7 +31,7 @@ type Occupants struct {
 // Occupants describes the application's group without joining it.
 func (k *Kafka) Occupants(ctx context.Context) (o Occupants, _ error) {
 	err := retrying(ctx, func() (err error) {
-		o, err = k.occupants(ctx)
+		o, err = k.group.occupants(ctx)
 		return err
 	})
 	if err != nil {
@@ -33,16 +40,16 @@ func (k *Kafka) Occupants(ctx context.Context) (o Occupants, _ error) {
 	return o, nil
 }
 
-func (k *Kafka) occupants(ctx context.Context) (o Occupants, _ error) {
+func (a groupAdmin) occupants(ctx context.Context) (o Occupants, _ error) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = []string{k.cfg.Group}
-	resp, err := req.RequestWith(ctx, requestor{k.main})
+	req.Groups = []string{a.group}
+	resp, err := req.RequestWith(ctx, requestor{a.client})
 	if err != nil || len(resp.Groups) == 0 {
 		return o, err
 	}
 	g := resp.Groups[0]
 	if g.ErrorCode == kerr.GroupIDNotFound.Code { // or the group does not use the classic protocol
-		return Occupants{Java: k.streamsMembers(ctx)}, nil
+		return Occupants{Java: a.streamsMembers(ctx)}, nil
 	}
 	for _, m := range g.Members {
 		kind := &o.Others
@@ -59,16 +66,16 @@ func (k *Kafka) occupants(ctx context.Context) (o Occupants, _ error) {
 
 // streamsMembers lists the members of a group with group.protocol=streams (KIP-1071). Most brokers do not support the
 // request, so a failure counts as no members. That is safe, because a group with such members rejects all others.
-func (k *Kafka) streamsMembers(ctx context.Context) (members []string) {
+func (a groupAdmin) streamsMembers(ctx context.Context) (members []string) {
 	find := kmsg.NewPtrFindCoordinatorRequest() // franz-go does not route the request below
-	find.CoordinatorKey = k.cfg.Group
-	coordinator, err := find.RequestWith(ctx, requestor{k.main})
+	find.CoordinatorKey = a.group
+	coordinator, err := find.RequestWith(ctx, requestor{a.client})
 	if err != nil || coordinator.ErrorCode != 0 {
 		return nil
 	}
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
-	req.Groups = []string{k.cfg.Group}
-	resp, err := req.RequestWith(ctx, k.main.Broker(int(coordinator.NodeID)))
+	req.Groups = []string{a.group}
+	resp, err := req.RequestWith(ctx, a.client.Broker(int(coordinator.NodeID)))
 	if err != nil {
 		return nil
 	}

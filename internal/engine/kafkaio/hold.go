@@ -87,7 +87,7 @@ func (h *Holder) join(ctx context.Context, topics []string, session time.Duratio
 func (h *Holder) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
-	if err := h.k.remove(ctx, "", h.name, "it has released the group"); err != nil {
+	if err := h.k.group.remove(ctx, "", h.name, "it has released the group"); err != nil {
 		h.k.cfg.Log.Debug("the group was not released", "err", err)
 	}
 }

@@ -26,6 +26,7 @@ type Kafka struct {
 	main         *kgo.Client // for admin requests, metadata and fetches
 	pool         pool        // clients for non-transactional producers
 	reads        *kgo.Client // for restores, whose fetches must not queue behind the member's
+	group        groupAdmin
 	budget       *budget
 	reachability *reachability
 	lead         *leaders
@@ -140,6 +141,7 @@ func Open(cfg Config) (*Kafka, error) {
 		k.main.Close()
 		return nil, fmt.Errorf("kafka client: %w", err)
 	}
+	k.group = groupAdmin{client: k.main, group: cfg.Group}
 	k.lead, k.readLead = newLeaders(k.main), newLeaders(k.reads)
 	var needs string // the option that requires the fallback path, if any
 	if k.send, needs, err = newSendConfig(k.main); err != nil {

@@ -418,7 +418,7 @@ func (m *member) Leave(ctx context.Context, stay bool) error {
 	err := m.client.LeaveGroupContext(ctx) // sends nothing for a static member
 	m.session.end()
 	if err == nil && m.cfg.Instance != "" && !stay && id != "" {
-		err = m.kafka.remove(ctx, id, m.cfg.Instance, "closed")
+		err = m.kafka.group.remove(ctx, id, m.cfg.Instance, "closed")
 	}
 	if err != nil {
 		err = fmt.Errorf("leave the group: %w", err)

@@ -16,20 +16,20 @@ import (
 
 // Yield implements [Cluster].
 func (k *Kafka) Yield(ctx context.Context, instance string) (others bool, _ error) {
-	members, err := k.joined(ctx)
+	members, err := k.group.joined(ctx)
 	known := false
 	for _, m := range members {
 		known, others = known || m.Instance == instance, others || m.Instance != instance
 	}
 	if known && others {
-		err = k.remove(ctx, "", instance, "its process keeps exiting")
+		err = k.group.remove(ctx, "", instance, "its process keeps exiting")
 	}
 	return others, err
 }
 
 // Members implements [Cluster].
 func (k *Kafka) Members(ctx context.Context) (ours []assign.Member, _ error) {
-	members, err := k.joined(ctx)
+	members, err := k.group.joined(ctx)
 	for _, j := range members {
 		if m, err := core.Parse(j); err == nil && len(m.Data.Subs) > 0 {
 			ours = append(ours, m)
@@ -39,10 +39,10 @@ func (k *Kafka) Members(ctx context.Context) (ours []assign.Member, _ error) {
 }
 
 // joined lists the members of the group.
-func (k *Kafka) joined(ctx context.Context) (members []core.Joined, _ error) {
+func (a groupAdmin) joined(ctx context.Context) (members []core.Joined, _ error) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = []string{k.cfg.Group}
-	resp, err := req.RequestWith(ctx, requestor{k.main})
+	req.Groups = []string{a.group}
+	resp, err := req.RequestWith(ctx, requestor{a.client})
 	if err != nil {
 		return nil, fmt.Errorf("describe the group: %w", err)
 	}
@@ -60,7 +60,7 @@ func (k *Kafka) joined(ctx context.Context) (members []core.Joined, _ error) {
 
 // Evict implements [Member].
 func (m *member) Evict(ctx context.Context, id string) error {
-	if err := m.kafka.remove(ctx, id, "", "its process has died"); err != nil {
+	if err := m.kafka.group.remove(ctx, id, "", "its process has died"); err != nil {
 		return fmt.Errorf("remove a member of the group: %w", err)
 	}
 	m.Rebalance() // otherwise the member would notice only at its next heartbeat
@@ -68,16 +68,16 @@ func (m *member) Evict(ctx context.Context, id string) error {
 }
 
 // remove removes a member from the group, by its member id, its instance id, or both.
-func (k *Kafka) remove(ctx context.Context, id, instance, why string) error {
+func (a groupAdmin) remove(ctx context.Context, id, instance, why string) error {
 	req := kmsg.NewPtrLeaveGroupRequest()
-	req.Group, req.MemberID = k.cfg.Group, id
+	req.Group, req.MemberID = a.group, id
 	who := kmsg.NewLeaveGroupRequestMember()
 	who.MemberID, who.Reason = id, &why
 	if instance != "" {
 		who.InstanceID = &instance
 	}
 	req.Members = append(req.Members, who)
-	resp, err := req.RequestWith(ctx, requestor{k.main})
+	resp, err := req.RequestWith(ctx, requestor{a.client})
 	if err != nil {
 		return err
 	}

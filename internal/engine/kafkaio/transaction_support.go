@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 )
@@ -58,13 +59,13 @@ func (k *Kafka) CheckTransactionLog(ctx context.Context, id string) error {
 		return nil
 	}
 	broker := meta.Brokers[0].NodeID
-	factor, minISR, source := k.transactionLogConfig(ctx, broker)
+	factor, minISR, source := transactionLogConfig(ctx, k.main, broker)
 	replicas := 0
 	if len(meta.Topics) > 0 && len(meta.Topics[0].Partitions) > 0 {
 		replicas = len(meta.Topics[0].Partitions[0].Replicas)
 	}
 	switch {
-	case replicas == 0 && factor > len(meta.Brokers) && k.lacksCoordinator(ctx, broker, id):
+	case replicas == 0 && factor > len(meta.Brokers) && lacksCoordinator(ctx, k.main, broker, id):
 		return fmt.Errorf("%w: %s %s=%d, but the number of brokers is %d: start more brokers, or lower that config and %s",
 			ErrNoTransactions, source, transactionLogFactor, factor, len(meta.Brokers), transactionLogMinISR)
 	case replicas > 0 && minISR > replicas:
@@ -75,10 +76,10 @@ func (k *Kafka) CheckTransactionLog(ctx context.Context, id string) error {
 }
 
 // lacksCoordinator reports whether a broker responds that a transactional id has no coordinator.
-func (k *Kafka) lacksCoordinator(ctx context.Context, broker int32, id string) bool {
+func lacksCoordinator(ctx context.Context, client *kgo.Client, broker int32, id string) bool {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = 1, id, []string{id}
-	resp, err := req.RequestWith(ctx, k.main.Broker(int(broker)))
+	resp, err := req.RequestWith(ctx, client.Broker(int(broker)))
 	if err != nil {
 		return false
 	}
@@ -90,8 +91,8 @@ func (k *Kafka) lacksCoordinator(ctx context.Context, broker int32, id string) b
 
 // transactionLogConfig returns a broker's configs for the transaction log, or Apache Kafka's defaults if the user may
 // not describe them. source names the origin of the values, as the beginning of a sentence.
-func (k *Kafka) transactionLogConfig(ctx context.Context, broker int32) (factor, minISR int, source string) {
-	described, err := kadm.NewClient(k.main).DescribeBrokerConfigs(ctx, broker)
+func transactionLogConfig(ctx context.Context, client *kgo.Client, broker int32) (factor, minISR int, source string) {
+	described, err := kadm.NewClient(client).DescribeBrokerConfigs(ctx, broker)
 	if err != nil || len(described) == 0 {
 		return 0, 0, ""
 	}
