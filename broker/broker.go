@@ -132,7 +132,7 @@ func (b *Broker) open(ctx, serving context.Context) (err error) {
 	if err := b.listen(ctx, serving); err != nil {
 		return err
 	}
-	b.topics.SetStatic(b.cfg.static()) // a second time: listen has only now set the advertised address
+	b.topics.Configs.SetStatic(b.cfg.static()) // again, because the advertised address is known only after listen
 	b.limitConnections(serving)
 	b.startTelemetry()
 	c := cleaner.New(b.topics, cleaner.Config{RetentionInterval: b.cfg.RetentionCheckInterval, Logger: b.log})

@@ -38,7 +38,7 @@ func (b *Broker) startGroups(ctx, serving context.Context) error {
 		ConsumerHeartbeatInterval: b.cfg.ConsumerHeartbeatInterval,
 		ConsumerMaxSize:           b.cfg.ConsumerGroupMaxSize,
 		Migration:                 group.MigrationPolicy(b.cfg.ConsumerMigration),
-		ConsumerTimes:             b.topics.GroupTimes,
+		ConsumerTimes:             b.topics.Configs.GroupTimes,
 
 		Streams:   b.streamsConfig,
 		EndOffset: known.endOffset,
@@ -48,7 +48,7 @@ func (b *Broker) startGroups(ctx, serving context.Context) error {
 		PartitionExists: known.partitionExists,
 		Topics:          known.view,
 		HidesTopics:     b.cfg.ACLs,
-		Share:           b.topics.ShareConfig,
+		Share:           b.topics.Configs.ShareConfig,
 		Logger:          b.log,
 	})
 	b.groups.Start(serving)
@@ -56,12 +56,12 @@ func (b *Broker) startGroups(ctx, serving context.Context) error {
 }
 
 func (b *Broker) streamsConfig(group string) conf.Streams {
-	return b.topics.Defaults().ForStreams(b.topics.GroupConfig(group))
+	return b.topics.Configs.Defaults().ForStreams(b.topics.Configs.Group(group))
 }
 
 // startShares creates the share coordinator, and starts loading its state if there is any.
 func (b *Broker) startShares(ctx, serving context.Context) error {
-	if err := b.topics.Defaults().CheckShare(nil); err != nil {
+	if err := b.topics.Configs.Defaults().CheckShare(nil); err != nil {
 		return err
 	}
 	b.shares = share.New(share.Config{
@@ -76,7 +76,7 @@ func (b *Broker) startShares(ctx, serving context.Context) error {
 }
 
 func (b *Broker) shareLog(ctx context.Context) (machine.Log, int32, error) {
-	t, err := b.stateLogs.Topic(ctx, statelog.ShareTopic, int32(b.topics.Defaults().Int("share.coordinator.state.topic.num.partitions")))
+	t, err := b.stateLogs.Topic(ctx, statelog.ShareTopic, int32(b.topics.Configs.Defaults().Int("share.coordinator.state.topic.num.partitions")))
 	if err != nil {
 		return nil, 0, err
 	}

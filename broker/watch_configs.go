@@ -27,14 +27,14 @@ func (b *Broker) watchConfigs(apply func(*conf.Defaults)) {
 	b.watchers.mu.Lock()
 	defer b.watchers.mu.Unlock()
 	b.watchers.apply = append(b.watchers.apply, apply)
-	apply(b.topics.Defaults())
+	apply(b.topics.Configs.Defaults())
 }
 
 func (b *Broker) configsChanged() {
 	b.watchers.mu.Lock()
 	defer b.watchers.mu.Unlock()
 	for _, apply := range b.watchers.apply {
-		apply(b.topics.Defaults())
+		apply(b.topics.Configs.Defaults())
 	}
 }
 
@@ -61,7 +61,7 @@ func quotaConfig(d *conf.Defaults) quota.Config {
 
 // startTelemetry creates the receiver of client metrics, and keeps its subscriptions up to date with the metadata.
 func (b *Broker) startTelemetry() {
-	b.telemetry = clientmetrics.NewReceiver(int(b.topics.Defaults().Int("telemetry.max.bytes")))
+	b.telemetry = clientmetrics.NewReceiver(int(b.topics.Configs.Defaults().Int("telemetry.max.bytes")))
 	b.metrics.collectors = append(b.metrics.collectors, b.telemetry)
 	b.meta.Watch(func(m *meta.Image, records []meta.Record) {
 		if records != nil && !slices.ContainsFunc(records, isSubscription) {

@@ -50,7 +50,7 @@ const retryFailed = 10 * time.Minute
 func New(r *topics.Registry, cfg Config) *Cleaner {
 	return &Cleaner{
 		topics: r, cfg: cfg, log: cfg.Logger,
-		settings: settingsOf(r.Defaults()), interrupt: func() {},
+		settings: settingsOf(r.Configs.Defaults()), interrupt: func() {},
 		retry: make(map[*topics.Partition]time.Time),
 	}
 }

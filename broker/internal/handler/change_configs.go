@@ -102,7 +102,7 @@ func (h *configAPI) changeConfig(ctx context.Context, r resource, change topics.
 		if err := topics.CheckName(r.name); err != nil {
 			return err
 		}
-		return h.topics.ChangeTopicConfig(ctx, r.name, func(old map[string]string) (map[string]string, error) {
+		return h.topics.Configs.ChangeTopic(ctx, r.name, func(old map[string]string) (map[string]string, error) {
 			next, err := change(old)
 			if err != nil {
 				return nil, err
@@ -116,12 +116,12 @@ func (h *configAPI) changeConfig(ctx context.Context, r resource, change topics.
 			}
 		}
 		defer h.hooks.ConfigsChanged()
-		return h.topics.ChangeBrokerConfig(ctx, r.name == "", change, validateOnly)
+		return h.topics.Configs.ChangeBroker(ctx, r.name == "", change, validateOnly)
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if r.name == "" {
 			return invalidRequest("Default group resources are not allowed.")
 		}
-		return h.topics.ChangeGroupConfig(ctx, r.name, change, validateOnly)
+		return h.topics.Configs.ChangeGroup(ctx, r.name, change, validateOnly)
 	case kmsg.ConfigResourceTypeClientMetrics:
 		return h.changeSubscription(ctx, r.name, change, validateOnly)
 	case kmsg.ConfigResourceTypeBrokerLogger:

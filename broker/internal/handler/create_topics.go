@@ -131,12 +131,12 @@ func (h *topicAPI) parseNewTopic(rt *kmsg.CreateTopicsRequestTopic) (topics.NewT
 	if _, err := conf.ClientChange(nil, n.Configs); err != nil {
 		return n, err
 	}
-	return n, h.topics.Defaults().CheckTopic(n.Configs)
+	return n, h.topics.Configs.Defaults().CheckTopic(n.Configs)
 }
 
 // createdConfigs returns all configs of a new topic, for versions 5 and later.
 func (h *topicAPI) createdConfigs(configs map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
-	l := &conf.Layers{Topic: configs, Defaults: h.topics.Defaults()}
+	l := &conf.Layers{Topic: configs, Defaults: h.topics.Configs.Defaults()}
 	var all []kmsg.CreateTopicsResponseTopicConfig
 	for _, o := range l.Listed(kmsg.ConfigResourceTypeTopic) {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()

@@ -93,7 +93,7 @@ func redact(c *describedConfig) {
 
 // configsOf describes all configs of a resource.
 func (h *configAPI) configsOf(q *kmsg.DescribeConfigsRequestResource) ([]describedConfig, error) {
-	defaults := h.topics.Defaults()
+	defaults := h.topics.Configs.Defaults()
 	switch q.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
 		if err := topics.CheckName(q.ResourceName); err != nil {
@@ -116,7 +116,7 @@ func (h *configAPI) configsOf(q *kmsg.DescribeConfigsRequestResource) ([]describ
 		if q.ResourceName == "" {
 			return nil, invalidRequest("Group name must not be empty")
 		}
-		return describeOptions(q.ResourceType, &conf.Layers{Group: h.topics.GroupConfig(q.ResourceName), Defaults: defaults}), nil
+		return describeOptions(q.ResourceType, &conf.Layers{Group: h.topics.Configs.Group(q.ResourceName), Defaults: defaults}), nil
 	case kmsg.ConfigResourceTypeClientMetrics:
 		if q.ResourceName == "" {
 			return nil, invalidRequest("Client metrics subscription name must not be empty")

@@ -26,7 +26,7 @@ func (h *clusterAPI) describeLogDirs(_ context.Context, r *request) kmsg.Respons
 	}
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir, dir.TotalBytes, dir.UsableBytes = h.dir, -1, -1
-	dir.IsCordoned = h.topics.Defaults().Cordoned()
+	dir.IsCordoned = h.topics.Configs.Defaults().Cordoned()
 	if s, ok := h.fs.(vfs.Spacer); ok {
 		total, usable, err := s.Space(h.dir)
 		switch {

@@ -88,7 +88,7 @@ func (h *configAPI) newValue(r resource, set map[string]string, c *kmsg.Incremen
 	case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
 		before, ok := set[c.Name]
 		if !ok {
-			before = h.topics.Defaults().StaticValue(o)
+			before = h.topics.Configs.Defaults().StaticValue(o)
 		}
 		value = changeList(before, *c.Value, c.Op == kmsg.IncrementalAlterConfigOpAppend)
 	default:

@@ -42,7 +42,7 @@ func (h *configAPI) listConfigResources(_ context.Context, r *request) kmsg.Resp
 			resp.ConfigResources = append(resp.ConfigResources, c)
 		}
 	}
-	add(kmsg.ConfigResourceTypeGroupConfig, h.topics.ConfiguredGroups()...)
+	add(kmsg.ConfigResourceTypeGroupConfig, h.topics.Configs.ConfiguredGroups()...)
 	live := h.liveNodes(r.conn.Listener)
 	for _, n := range live {
 		add(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(n.id)))

@@ -174,7 +174,7 @@ func names(all []*topics.Topic) (names []string) {
 // change applies the function edit to the configs of a mirror topic. It makes no change if the predicate named fits is
 // false for the current state of the topic, or if another topic has taken the name.
 func (m *Manager) change(ctx context.Context, t *topics.Topic, fits func(mirrors.State) bool, edit func(set map[string]string)) error {
-	return m.cfg.Topics.ChangeTopicConfig(ctx, t.Name, func(old map[string]string) (map[string]string, error) {
+	return m.cfg.Topics.Configs.ChangeTopic(ctx, t.Name, func(old map[string]string) (map[string]string, error) {
 		if !fits(mirrors.State(old[mirrors.StateConfig])) || m.cfg.Topics.Named(t.Name) != t {
 			return nil, topics.ErrNotCopying
 		}

@@ -175,7 +175,7 @@ func (m *Manager) followTopic(ctx context.Context, source *catalog, d *kmsg.Desc
 			return nil, err
 		}
 	}
-	defaults := m.cfg.Topics.Defaults()
+	defaults := m.cfg.Topics.Configs.Defaults()
 	if old := t.Config().Set; maps.Equal(old, defaults.Mirrored(old, d.Configs)) {
 		return t, nil
 	}
@@ -192,7 +192,7 @@ func (m *Manager) create(ctx context.Context, origin string, theirs *kmsg.Metada
 	}
 	own := map[string]string{mirrors.StateConfig: string(mirrors.Following), mirrors.SourceConfig: origin}
 	t, err := m.cfg.Topics.Create(ctx, topics.NewTopic{
-		Name: *theirs.Topic, Partitions: int32(len(theirs.Partitions)), Configs: m.cfg.Topics.Defaults().Mirrored(own, described),
+		Name: *theirs.Topic, Partitions: int32(len(theirs.Partitions)), Configs: m.cfg.Topics.Configs.Defaults().Mirrored(own, described),
 	})
 	if errors.Is(err, topics.ErrExists) { // another broker was faster
 		return nil, nil

@@ -179,7 +179,7 @@ func (c *Coordinator) find(p Partition) (*topics.Partition, error) {
 }
 
 func (c *Coordinator) config(group string) *conf.Share {
-	cfg := c.cfg.Topics.ShareConfig(group)
+	cfg := c.cfg.Topics.Configs.ShareConfig(group)
 	if !c.cfg.DeadLetters() {
 		cfg.DeadLetterTopic = ""
 	}

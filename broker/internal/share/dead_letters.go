@@ -187,7 +187,7 @@ func (p *deadLetterWriter) flush() error {
 // deadLetterTopic returns the named topic, creating it if the broker's configs allow that.
 func (c *Coordinator) deadLetterTopic(ctx context.Context, name string) (*topics.Topic, error) {
 	const enable, create = "errors.deadletterqueue.group.enable", "errors.deadletterqueue.auto.create.topics.enable"
-	d, t := c.cfg.Topics.Defaults(), c.cfg.Topics.Named(name)
+	d, t := c.cfg.Topics.Configs.Defaults(), c.cfg.Topics.Named(name)
 	switch prefix := d.Text("errors.deadletterqueue.topic.name.prefix"); {
 	case !strings.HasPrefix(name, prefix):
 		return nil, fmt.Errorf("%w: its name must begin with %q", errUnusableTopic, prefix)

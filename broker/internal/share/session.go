@@ -64,7 +64,7 @@ func (c *Coordinator) enter(ctx context.Context, r *Request) (*session, *conf.Sh
 		if s != nil {
 			c.removeLocked(s) // the member keeps its locks
 		}
-		if int64(c.sessions) >= c.cfg.Topics.Defaults().Int("group.share.max.share.sessions") {
+		if int64(c.sessions) >= c.cfg.Topics.Configs.Defaults().Int("group.share.max.share.sessions") {
 			return nil, nil, fmt.Errorf("group.share.max.share.sessions is %d: %w", c.sessions, kerr.ShareSessionLimitReached)
 		}
 		s = c.addLocked(ctx, r)
@@ -74,7 +74,7 @@ func (c *Coordinator) enter(ctx context.Context, r *Request) (*session, *conf.Sh
 		return nil, nil, kerr.InvalidShareSessionEpoch
 	}
 	s.epoch = s.epoch%math.MaxInt32 + 1
-	cr, set, letters := s.shared, c.cfg.Topics.GroupConfig(r.Group), c.cfg.DeadLetters()
+	cr, set, letters := s.shared, c.cfg.Topics.Configs.Group(r.Group), c.cfg.DeadLetters()
 	if cr.cfg == nil || letters != cr.letters || !maps.Equal(set, cr.set) {
 		cr.cfg, cr.set, cr.letters = c.config(r.Group), set, letters
 	}

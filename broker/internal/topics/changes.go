@@ -19,7 +19,7 @@ import (
 var errCordoned = refusal.New(kerr.InvalidReplicationFactor, "All brokers are currently fenced, or have all their log directories cordoned.")
 
 // cordoned reports whether this is a single broker that accepts no new partitions. In a cluster, other brokers may.
-func (r *Registry) cordoned() bool { return !r.cfg.Cluster && r.Defaults().Cordoned() }
+func (r *Registry) cordoned() bool { return !r.cfg.Cluster && r.Configs.Defaults().Cordoned() }
 
 // remainingPartitions returns how many more partitions the broker may have.
 func (r *Registry) remainingPartitions() int {
@@ -28,17 +28,21 @@ func (r *Registry) remainingPartitions() int {
 	return r.cfg.MaxPartitions - r.count
 }
 
-// lockChanges blocks until no other goroutine is changing topics or configs, or ctx ends.
-func (r *Registry) lockChanges(ctx context.Context) error {
+// A changeLock is held, including during I/O, by the goroutine that changes topics or configs. It is a channel of
+// capacity 1, so that waiting for it can be cancelled.
+type changeLock chan struct{}
+
+// lock blocks until no other goroutine is changing topics or configs, or ctx ends.
+func (l changeLock) lock(ctx context.Context) error {
 	select {
-	case r.changeLock <- struct{}{}:
+	case l <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (r *Registry) unlockChanges() { <-r.changeLock }
+func (l changeLock) unlock() { <-l }
 
 // The internal topics that are created on first use. A client that created one could write a coordinator's state.
 const (
@@ -117,10 +121,10 @@ func (r *Registry) Create(ctx context.Context, n NewTopic) (*Topic, error) {
 	if r.cfg.Cluster {
 		return r.proposeTopic(ctx, n)
 	}
-	if err := r.lockChanges(ctx); err != nil {
+	if err := r.changes.lock(ctx); err != nil {
 		return nil, err
 	}
-	defer r.unlockChanges()
+	defer r.changes.unlock()
 	if err := r.CheckNew(n); err != nil {
 		return nil, err
 	}
@@ -156,10 +160,10 @@ func (r *Registry) AddPartitions(ctx context.Context, name string, n int32, assi
 	if r.cfg.Cluster {
 		return r.proposePartitions(ctx, name, n, assignment)
 	}
-	if err := r.lockChanges(ctx); err != nil {
+	if err := r.changes.lock(ctx); err != nil {
 		return err
 	}
-	defer r.unlockChanges()
+	defer r.changes.unlock()
 	t := r.Named(name)
 	if t == nil {
 		return fmt.Errorf("%w: %q", ErrUnknown, name)
@@ -204,10 +208,10 @@ func (r *Registry) Delete(ctx context.Context, id ID) error {
 	if r.cfg.Cluster {
 		return r.proposeDeletion(ctx, id)
 	}
-	if err := r.lockChanges(ctx); err != nil {
+	if err := r.changes.lock(ctx); err != nil {
 		return err
 	}
-	defer r.unlockChanges()
+	defer r.changes.unlock()
 	t := r.WithID(id)
 	if t == nil {
 		return ErrUnknown

@@ -6,45 +6,85 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"strconv"
+	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/refusal"
+	"github.com/millrace/millrace/broker/internal/seglog"
 )
 
+// Configs holds the configs of the broker, of its topics and of groups, and changes them. It is safe for concurrent
+// use.
+type Configs struct {
+	meta    *meta.Store
+	log     *slog.Logger
+	node    int32 // this broker's id
+	cluster bool  // meta is a cluster's metadata
+	flush   seglog.FlushPolicy
+
+	changes changeLock  // shared with the registry
+	roles   sync.Locker // the registry holds it while it applies the metadata of a cluster
+	topics  topicFinder
+
+	defaults   atomic.Pointer[conf.Defaults]
+	plainGroup conf.Group // the configs of groups that have none of their own; never changes
+}
+
+// A topicFinder finds the open topics to which changed configs are applied.
+type topicFinder interface {
+	Named(name string) *Topic
+	All() []*Topic
+}
+
+func newConfigs(cfg Config, changes changeLock, roles sync.Locker, topics topicFinder) *Configs {
+	c := &Configs{
+		meta: cfg.Meta, log: cfg.Logger, node: cfg.Node, cluster: cfg.Cluster, flush: cfg.Flush,
+		changes: changes, roles: roles, topics: topics,
+	}
+	c.SetStatic(cfg.Static)
+	c.plainGroup = c.Defaults().ForGroup(nil)
+	return c
+}
+
+// reload takes the broker's configs from m.
+func (c *Configs) reload(m *meta.Image) { c.defaults.Store(c.defaultsOf(m)) }
+
 // defaultsOf returns the broker's configs according to m.
-func (r *Registry) defaultsOf(m *meta.Image) *conf.Defaults {
-	d := &conf.Defaults{Node: m.NodeConfigs, Cluster: m.ClusterConfigs, Static: r.Defaults().Static}
-	if r.cfg.Cluster {
-		d.Node = m.ConfigsOfBroker(r.cfg.Node)
+func (c *Configs) defaultsOf(m *meta.Image) *conf.Defaults {
+	d := &conf.Defaults{Node: m.NodeConfigs, Cluster: m.ClusterConfigs, Static: c.Defaults().Static}
+	if c.cluster {
+		d.Node = m.ConfigsOfBroker(c.node)
 	}
 	return d
 }
 
 // Defaults returns the broker's configs, which apply to topics and groups that do not override them.
-func (r *Registry) Defaults() *conf.Defaults { return r.defaults.Load() }
+func (c *Configs) Defaults() *conf.Defaults { return c.defaults.Load() }
 
 // SetStatic replaces [Config.Static]. It must be called before requests are served.
-func (r *Registry) SetStatic(static map[string]string) {
-	r.roles.Lock()
-	defer r.roles.Unlock()
-	r.defaults.Store(&conf.Defaults{Static: static})
-	r.defaults.Store(r.defaultsOf(r.meta.Image()))
+func (c *Configs) SetStatic(static map[string]string) {
+	c.roles.Lock()
+	defer c.roles.Unlock()
+	c.defaults.Store(&conf.Defaults{Static: static})
+	c.reload(c.meta.Image())
 }
 
 // A ConfigChange returns changed settings. It must not modify old.
 type ConfigChange func(old map[string]string) (map[string]string, error)
 
-// changeConfigs applies the record that decide returns, and then calls apply, unless dry is set. In a cluster the
+// commit applies the record that decide returns, and then calls apply, unless dry is set. In a cluster the
 // topics have the new configs by then, since they follow the metadata.
-func (r *Registry) changeConfigs(ctx context.Context, dry bool, decide func(*meta.Image) (meta.Record, error), apply func() error) error {
-	if err := r.lockChanges(ctx); err != nil {
+func (c *Configs) commit(ctx context.Context, dry bool, decide func(*meta.Image) (meta.Record, error), apply func() error) error {
+	if err := c.changes.lock(ctx); err != nil {
 		return err
 	}
-	defer r.unlockChanges()
-	err := r.meta.Change(context.WithoutCancel(ctx), func(m *meta.Image) ([]meta.Record, error) {
+	defer c.changes.unlock()
+	err := c.meta.Change(context.WithoutCancel(ctx), func(m *meta.Image) ([]meta.Record, error) {
 		record, err := decide(m)
 		if err != nil || dry {
 			return nil, err
@@ -57,11 +97,11 @@ func (r *Registry) changeConfigs(ctx context.Context, dry bool, decide func(*met
 	return errors.Join(err, apply())
 }
 
-// ChangeTopicConfig changes the configs of a topic. When it returns, the change is in effect and durable. With dry it
+// ChangeTopic changes the configs of a topic. When it returns, the change is in effect and durable. With dry it
 // only validates the change.
-func (r *Registry) ChangeTopicConfig(ctx context.Context, name string, change ConfigChange, dry bool) error {
+func (c *Configs) ChangeTopic(ctx context.Context, name string, change ConfigChange, dry bool) error {
 	var tm meta.Topic
-	return r.changeConfigs(ctx, dry, func(m *meta.Image) (_ meta.Record, err error) {
+	return c.commit(ctx, dry, func(m *meta.Image) (_ meta.Record, err error) {
 		var exists bool
 		if tm, exists = m.Topics.Get(name); !exists {
 			return nil, refusal.New(ErrUnknown, "The topic '%s' does not exist.", name)
@@ -69,26 +109,26 @@ func (r *Registry) ChangeTopicConfig(ctx context.Context, name string, change Co
 		if tm.Configs, err = change(tm.Configs); err != nil {
 			return nil, err
 		}
-		return tm, r.Defaults().CheckTopic(tm.Configs)
+		return tm, c.Defaults().CheckTopic(tm.Configs)
 	}, func() error {
-		if r.log.Info("topic configs changed", "topic", name, "configs", tm.Configs); r.cfg.Cluster {
+		if c.log.Info("topic configs changed", "topic", name, "configs", tm.Configs); c.cluster {
 			return nil
 		}
-		return r.configure(r.Named(name), r.Defaults(), tm.Configs)
+		return c.configure(c.topics.Named(name), c.Defaults(), tm.Configs)
 	})
 }
 
-// ChangeBrokerConfig is like [Registry.ChangeTopicConfig] for this broker's configs or, if all is set, for the
+// ChangeBroker is like [Configs.ChangeTopic] for this broker's configs or, if all is set, for the
 // cluster-wide configs.
-func (r *Registry) ChangeBrokerConfig(ctx context.Context, all bool, change ConfigChange, dry bool) error {
+func (c *Configs) ChangeBroker(ctx context.Context, all bool, change ConfigChange, dry bool) error {
 	record := meta.Configs{Scope: meta.ScopeNode}
 	if all {
 		record.Scope = meta.ScopeCluster
-	} else if r.cfg.Cluster {
-		record = meta.Configs{Scope: meta.ScopeBroker, Name: strconv.Itoa(int(r.cfg.Node))}
+	} else if c.cluster {
+		record = meta.Configs{Scope: meta.ScopeBroker, Name: strconv.Itoa(int(c.node))}
 	}
-	return r.changeConfigs(ctx, dry, func(m *meta.Image) (_ meta.Record, err error) {
-		defaults := r.defaultsOf(m)
+	return c.commit(ctx, dry, func(m *meta.Image) (_ meta.Record, err error) {
+		defaults := c.defaultsOf(m)
 		where := &defaults.Node
 		if all {
 			where = &defaults.Cluster
@@ -99,19 +139,19 @@ func (r *Registry) ChangeBrokerConfig(ctx context.Context, all bool, change Conf
 		*where = record.Set
 		return record, defaults.Check()
 	}, func() (err error) {
-		if r.log.Info("broker configs changed", "cluster", all, "configs", record.Set); r.cfg.Cluster {
+		if c.log.Info("broker configs changed", "cluster", all, "configs", record.Set); c.cluster {
 			return nil
 		}
-		r.defaults.Store(r.defaultsOf(r.meta.Image()))
-		for _, t := range r.All() {
-			err = errors.Join(err, r.configure(t, r.Defaults(), t.Config().Set))
+		c.reload(c.meta.Image())
+		for _, t := range c.topics.All() {
+			err = errors.Join(err, c.configure(t, c.Defaults(), t.Config().Set))
 		}
 		return err
 	})
 }
 
-// configure applies configs to a topic and its logs. The caller holds changeLock or roles.
-func (r *Registry) configure(t *Topic, defaults *conf.Defaults, set map[string]string) error {
+// configure applies configs to a topic and its logs. The caller holds changes or roles.
+func (c *Configs) configure(t *Topic, defaults *conf.Defaults, set map[string]string) error {
 	now := defaults.ForTopic(maps.Clone(set))
 	t.conf.Store(now)
 	var errs []error
@@ -119,7 +159,7 @@ func (r *Registry) configure(t *Topic, defaults *conf.Defaults, set map[string]s
 		if p.Log == nil {
 			continue
 		}
-		if err := p.Log.Tune(now.Tuning(r.cfg.Flush)); err != nil {
+		if err := p.Log.Tune(now.Tuning(c.flush)); err != nil {
 			errs = append(errs, fmt.Errorf("configure %s-%d: %w", t.Name, p.Index, err))
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/broker/internal/conf"
 	"github.com/millrace/millrace/broker/internal/meta"
 	"github.com/millrace/millrace/broker/internal/metrics"
 	"github.com/millrace/millrace/broker/internal/seglog"
@@ -51,7 +50,7 @@ type Config struct {
 	MaxOpenSegments int // see [seglog.Handles]
 	MaxBatchBytes   int // of a stored batch, regardless of the current max.message.bytes
 	Flush           seglog.FlushPolicy
-	Static          map[string]string // see [conf.Defaults]
+	Static          map[string]string // the configs that the broker was started with: see [Configs.Defaults]
 
 	// SyncUnreplicated gives partitions with one replica [seglog.FlushBatch], whatever Flush says.
 	SyncUnreplicated bool
@@ -67,6 +66,7 @@ type Config struct {
 // process dies before the record is durable, the change has not happened.
 type Registry struct {
 	ClusterID string          // never changes
+	Configs   *Configs        // of the broker, its topics and groups
 	Handles   *seglog.Handles // the open files of all logs
 	Recent    *seglog.Recent  // cache of their last short batches
 
@@ -75,10 +75,8 @@ type Registry struct {
 	cfg Config
 	log *slog.Logger
 
-	// changeLock is held, including during I/O, by the goroutine that changes topics or configs. It is a channel of
-	// capacity 1, so that waiting for it can be cancelled.
-	changeLock chan struct{}
-	meta       *meta.Store
+	changes changeLock
+	meta    *meta.Store
 
 	// roles is held while partitions are replaced, including during I/O.
 	roles    sync.Mutex
@@ -89,9 +87,6 @@ type Registry struct {
 	reopened time.Time                 // owned by Report: when it last tried to reopen logs
 
 	repairs repairs
-
-	defaults   atomic.Pointer[conf.Defaults]
-	plainGroup conf.Group // the configs of groups that have none of their own; never changes
 
 	mu     sync.RWMutex
 	byName map[string]*Topic
@@ -108,14 +103,13 @@ type Registry struct {
 func Open(ctx context.Context, cfg Config) (*Registry, error) {
 	r := &Registry{
 		cfg: cfg, log: cfg.Logger, meta: cfg.Meta, ClusterID: cfg.Meta.Image().ClusterID,
-		News:       NewWaiter(),
-		changeLock: make(chan struct{}, 1),
-		Handles:    seglog.NewHandles(cfg.MaxOpenSegments), Recent: seglog.NewRecent(recentBytes),
+		News:    NewWaiter(),
+		changes: make(changeLock, 1),
+		Handles: seglog.NewHandles(cfg.MaxOpenSegments), Recent: seglog.NewRecent(recentBytes),
 		byName: make(map[string]*Topic), byID: make(map[ID]*Topic),
 		repairs: repairs{open: make(map[meta.PartitionID]*repair)},
 	}
-	r.SetStatic(cfg.Static)
-	r.plainGroup = r.defaults.Load().ForGroup(nil)
+	r.Configs = newConfigs(cfg, r.changes, &r.roles, r)
 	if err := r.removeLeftOvers(); err != nil {
 		return nil, err
 	}

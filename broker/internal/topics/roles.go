@@ -29,7 +29,7 @@ func (r *Registry) follow(m *meta.Image, records []meta.Record) {
 	}
 	touched, all := touchedTopics(records)
 	if all {
-		r.defaults.Store(r.defaultsOf(m))
+		r.Configs.reload(m)
 		for _, t := range r.All() {
 			touched[t.ID] = true
 		}
@@ -45,7 +45,7 @@ func (r *Registry) follow(m *meta.Image, records []meta.Record) {
 			updates = append(updates, &topicUpdate{topic: r.newTopicOf(tm), size: tm.Partitions})
 		case exists:
 			if all || !maps.Equal(tm.Configs, t.Config().Set) {
-				r.logFailure(r.configure(t, r.Defaults(), tm.Configs))
+				r.logFailure(r.Configs.configure(t, r.Configs.Defaults(), tm.Configs))
 			}
 			updates = append(updates, &topicUpdate{topic: t, size: tm.Partitions})
 		case t != nil:

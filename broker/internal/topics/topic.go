@@ -26,7 +26,7 @@ type Topic struct {
 func (r *Registry) newTopicOf(m meta.Topic) *Topic {
 	t := &Topic{Name: m.Name, ID: m.ID, Internal: m.Internal}
 	t.parts.Store(new([]*Partition))
-	t.conf.Store(r.defaults.Load().ForTopic(m.Configs))
+	t.conf.Store(r.Configs.Defaults().ForTopic(m.Configs))
 	return t
 }
 
