@@ -57,7 +57,7 @@ func TestHeadersStayInTheFetchUnlessTheProgramSeesThemWithoutACopy(t *testing.T)
 			in.MapValuesAsync(2, func(_ context.Context, _, v string) (string, error) { return v, nil }).Foreach(func(record) {})
 		}},
 	} {
-		if s, _ := textTask(t, c.build); s.task.Input("in").BorrowsHeaders() != c.borrowed {
+		if s, _ := textTask(t, c.build); s.task.Inputs().Of("in").BorrowsHeaders() != c.borrowed {
 			t.Errorf("%s: want the headers borrowed: %t", name, c.borrowed)
 		}
 	}
@@ -73,7 +73,7 @@ func TestHeadersThatASourceShowsToTheProgramAreNotBorrowed(t *testing.T) {
 			kstream.From(top, textTopic("in")).To(textTopic("out"))
 		}
 		kstream.From(top, textTopic("in"), option).To(textTopic("out"))
-		if speedTaskOf(t, top).task.Input("in").BorrowsHeaders() {
+		if speedTaskOf(t, top).task.Inputs().Of("in").BorrowsHeaders() {
 			t.Errorf("%s sees headers that are borrowed", name)
 		}
 	}

@@ -48,7 +48,7 @@ func (r *registries) close() {
 // schemaRetry.
 func (t *assignedTask) fetchSchemas(topic string) {
 	a := t.app
-	if len(a.registries.detach) > 0 && t.task.Held() == 0 && !t.sub.SchemasReady(cmp.Or(a.topics.Load().Backlogs[topic], topic), t.task.Offered(topic)) {
+	if len(a.registries.detach) > 0 && t.task.Held() == 0 && !t.sub.SchemasReady(cmp.Or(a.topics.Load().Backlogs[topic], topic), t.task.Inputs().Offered(topic)) {
 		t.task.Hold(time.Now().Add(schemaRetry).UnixMilli())
 	}
 }

@@ -76,7 +76,7 @@ func (p *prober) check(ctx context.Context) {
 		end, ok := ends[q.part]
 		switch {
 		case err != nil || !ok:
-			p.notify(q, func() (bool, error) { q.task.task.ResetIdle(q.part.Topic); return false, nil })
+			p.notify(q, func() (bool, error) { q.task.task.Inputs().ResetIdle(q.part.Topic); return false, nil })
 		case q.at >= end.Offset || p.isGap(ctx, q, end.Offset):
 			p.notify(q, func() (bool, error) {
 				if q.in.fetched.Load() != q.at && q.in.fetched.Load() < end.Offset {
@@ -85,7 +85,7 @@ func (p *prober) check(ctx context.Context) {
 				return q.task.task.Confirm(now.UnixMilli(), q.part.Topic)
 			})
 		default:
-			p.notify(q, func() (bool, error) { q.task.task.ResetIdle(q.part.Topic); return false, nil })
+			p.notify(q, func() (bool, error) { q.task.task.Inputs().ResetIdle(q.part.Topic); return false, nil })
 		}
 	}
 }
@@ -144,11 +144,11 @@ func (p *prober) isGap(ctx context.Context, q idleInput, end int64) bool {
 // still has earlier records to process, a later check tries again.
 func (t *assignedTask) skipGap(p kafkaio.Partition, from int64, to task.Position) (moved bool) {
 	in := t.inputs()[p]
-	if in.fetched.Load() != from || !t.task.Pass(p.Topic, from, to) {
+	if in.fetched.Load() != from || !t.task.Inputs().Pass(p.Topic, from, to) {
 		return false
 	}
 	if in.fetched.CompareAndSwap(from, to.Offset); !t.task.Unfinished() {
-		in.position.Store(t.task.Input(p.Topic).Position())
+		in.position.Store(t.task.Inputs().Of(p.Topic).Position())
 	}
 	return true
 }

@@ -60,7 +60,7 @@ type pendingDrops struct {
 func (l *dropLog) note(t *assignedTask) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t.task.NewDrops(func(d task.Drop, records int64, late *task.Lateness) {
+	t.task.Drops().Unreported(func(d task.Drop, records int64, late *task.Lateness) {
 		if d.Failed() {
 			return
 		}

@@ -21,7 +21,7 @@ func (t *assignedTask) taskInputs() []taskInput {
 	if ins := t.inputs(); len(t.inputList) != len(ins) { // inputs are only added
 		t.inputList = make([]taskInput, 0, len(ins))
 		for p, in := range ins {
-			t.inputList = append(t.inputList, taskInput{in, p, t.task.Input(p.Topic)})
+			t.inputList = append(t.inputList, taskInput{in, p, t.task.Inputs().Of(p.Topic)})
 		}
 	}
 	return t.inputList
@@ -36,12 +36,12 @@ func (t *assignedTask) notePositions() (ended bool) {
 			in.queue.done(b.Bytes)
 			in.current = kafkaio.Batch{}
 			if at := in.input.Read(); b.Next > at {
-				t.task.Pass(in.part.Topic, at, task.Position{Offset: b.Next, Epoch: b.Epoch})
+				t.task.Inputs().Pass(in.part.Topic, at, task.Position{Offset: b.Next, Epoch: b.Epoch})
 			}
 			if t.pool == nil { // otherwise records that wait for calls still point into the batch
 				t.app.member.Recycle(b.Records)
 			}
-			if !t.task.KeepsBytes(in.part.Topic) {
+			if !t.task.Inputs().KeepsBytes(in.part.Topic) {
 				b.Buffer.Return()
 			}
 		}
@@ -60,7 +60,7 @@ func (w *worker) refill(t *assignedTask) {
 		}
 		behind := in.fetched.Load() < in.end.Load() // read before the queue, because fetched advances after the push
 		if in.isGated() {
-			t.task.Behind(in.part.Topic, true)
+			t.task.Inputs().Behind(in.part.Topic, true)
 			continue
 		}
 		b, err := in.queue.take()
@@ -69,7 +69,7 @@ func (w *worker) refill(t *assignedTask) {
 			return
 		}
 		if b.Records == nil {
-			t.task.Behind(in.part.Topic, behind)
+			t.task.Inputs().Behind(in.part.Topic, behind)
 			continue
 		}
 		in.current = b
@@ -78,12 +78,12 @@ func (w *worker) refill(t *assignedTask) {
 			return
 		}
 		if t.needsWatermarks {
-			t.task.Seen(in.part.Topic, in.firstSeen(b.Records, w.app.uptime()))
+			t.task.Inputs().Seen(in.part.Topic, in.firstSeen(b.Records, w.app.uptime()))
 		}
 		if in.input.BorrowsHeaders() { // the next chunk is decoded only after this one is processed
 			b.More.LendHeaders()
 		}
-		t.task.SetPrefetchQueue(in.part.Topic, in.queue)
+		t.task.Inputs().SetPrefetchQueue(in.part.Topic, in.queue)
 		t.fetchSchemas(in.part.Topic)
 	}
 }

@@ -13,14 +13,14 @@ import (
 
 // noteDrops publishes the task's counts of dropped records, and of late records passed to other operators.
 func (t *assignedTask) noteDrops() {
-	if n := t.task.Dropped(); n != t.dropCount {
-		drops := t.task.Drops()
+	if n := t.task.Drops().Total(); n != t.dropCount {
+		drops := t.task.Drops().ByOperator()
 		t.dropped.Store(&drops)
 		t.dropCount = n
 		t.app.dropLog.note(t)
 	}
-	if n := t.task.Asides(); n != t.lateCount {
-		taken := t.task.LateTaken()
+	if n := t.task.Drops().LateRouted(); n != t.lateCount {
+		taken := t.task.Drops().LateRoutedByOperator()
 		t.lateTaken.Store(&taken)
 		t.lateCount = n
 	}

@@ -261,7 +261,7 @@ func (d *Driver) Dropped() map[string]int64 {
 	d.pause()
 	sums := map[string]int64{}
 	for _, t := range d.tasks {
-		for drop, n := range t.Drops() {
+		for drop, n := range t.Drops().ByOperator() {
 			sums[drop.Reason] += n
 		}
 	}

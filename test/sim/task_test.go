@@ -266,7 +266,7 @@ func (p *process) note(t *task) {
 		return
 	}
 	for _, part := range t.ins {
-		p.w.reached[part] = max(p.w.reached[part], t.core.Input(part.Topic).Position())
+		p.w.reached[part] = max(p.w.reached[part], t.core.Inputs().Of(part.Topic).Position())
 	}
 }
 
@@ -290,9 +290,9 @@ func (p *process) slice(t *task) {
 		return
 	}
 	for _, part := range t.ins {
-		at := max(t.core.Input(part.Topic).Position(), 0)
+		at := max(t.core.Inputs().Of(part.Topic).Position(), 0)
 		l := *p.w.log(part)
-		if t.core.Input(part.Topic).Pending() == 0 && at < int64(len(l)) {
+		if t.core.Inputs().Of(part.Topic).Pending() == 0 && at < int64(len(l)) {
 			if err := t.core.Offer(part.Topic, l[at:min(int64(len(l)), at+40)]); err != nil {
 				p.w.fail("%s: %v", p.id, err)
 				return

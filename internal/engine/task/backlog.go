@@ -4,8 +4,6 @@ package task
 
 import (
 	"slices"
-
-	"github.com/millrace/millrace/internal/plan"
 )
 
 // A backlog is a topic that holds the records that were still unread when an input topic got more partitions. Each
@@ -13,18 +11,12 @@ import (
 // reads the input topic. Nothing is appended to a backlog while the application runs.
 
 // findLive updates the list of inputs that the task takes records from.
-func (t *Task) findLive() {
+func (ins *Inputs) findLive() {
 	waits := map[string]bool{}
-	for _, in := range t.inputs {
+	for _, in := range ins.all {
 		if in.backlog && !in.exhausted {
 			waits[in.shownTopic] = true
 		}
 	}
-	t.live = slices.DeleteFunc(slices.Clone(t.inputs), func(in *input) bool { return in.exhausted || waits[in.topic] })
-}
-
-// currentOf describes a record of an input for the operators. A backlog's offsets are not comparable with the offsets
-// of the original topic.
-func (t *Task) currentOf(in *input, r *plan.Raw) plan.Current {
-	return plan.Current{Topic: in.shownTopic, Partition: t.id.Partition, Raw: r, Fetched: in.fetched, Again: in.backlog}
+	ins.live = slices.DeleteFunc(slices.Clone(ins.all), func(in *input) bool { return in.exhausted || waits[in.topic] })
 }

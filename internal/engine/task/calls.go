@@ -26,10 +26,13 @@ const (
 	maxDepth = 64  // batches of one key
 )
 
-// A concurrentOp distributes the calls of a concurrent operator over jobs. All bookkeeping is done on the task's
-// goroutine, so goroutines synchronize only once per job.
+// A concurrentOp schedules the calls of a concurrent operator: an operator that runs user code on other goroutines,
+// such as MapValuesAsync. Calls for one key run in order. They are grouped into jobs (see [Job]), and their results
+// wait in the [orderingQueues].
+//
+// All bookkeeping is done on the task's goroutine, so goroutines synchronize only once per job.
 type concurrentOp struct {
-	t         *Task
+	queues    *orderingQueues
 	node      *plan.Node
 	policy    *plan.Policy
 	level     int
@@ -66,9 +69,9 @@ type keyChain struct {
 	open        int
 }
 
-func newConcurrentOp(t *Task, n *plan.Node, level int) *concurrentOp {
+func newConcurrentOp(queues *orderingQueues, n *plan.Node, level int, unordered bool) *concurrentOp {
 	s := &concurrentOp{
-		t: t, node: n, policy: t.policyOf(n, plan.Processing), level: level, unordered: slices.Contains(t.cfg.Sub.Loose, n),
+		queues: queues, node: n, policy: queues.policy.of(n, plan.Processing), level: level, unordered: unordered,
 		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, chains: map[keyHash]*keyChain{},
 	}
 	s.setLimits(firstGuess)
@@ -94,7 +97,7 @@ func (s *concurrentOp) full() bool {
 
 // add queues a call for the current record. A call with a nil key waits for no other call.
 func (s *concurrentOp) add(call plan.Call, key []byte) error {
-	l := s.t.queues
+	l := s.queues
 	e := l.newEntry(s.node, s.level+1, call)
 	e.call = call
 	s.link(e, key)
@@ -105,7 +108,7 @@ func (s *concurrentOp) add(call plan.Call, key []byte) error {
 			return err
 		}
 	}
-	if s.t.cfg.Pool == nil {
+	if s.queues.synchronous {
 		return l.await(s.level, 0)
 	}
 	return l.limit(s.level)
@@ -153,7 +156,7 @@ func (s *concurrentOp) dispatch() error {
 			return err
 		}
 		s.jobs++
-		s.t.queues.pool.Start(j)
+		s.queues.pool.Start(j)
 	}
 	s.running.Store(int64(min(s.jobs, s.node.Calls.Limit)))
 	return nil
@@ -206,16 +209,11 @@ func (s *concurrentOp) save(j *Job) (err error) {
 // the task.
 func (s *concurrentOp) wrapStoreError(err *error) {
 	if v := recover(); v != nil {
-		*err = s.t.panics.describe(v)
+		*err = s.queues.policy.panics.describe(v)
 	}
 	if *err != nil {
-		*err = s.t.operatorError(s.node, *err)
+		*err = s.queues.policy.operatorError(s.node, *err)
 	}
-}
-
-// operatorError wraps a failure of n that belongs to no record. No error policy applies to it.
-func (t *Task) operatorError(n *plan.Node, err error) error {
-	return &RecordError{Task: t.id, Partition: t.id.Partition, Offset: -1, Node: Describe(n), Stage: plan.Processing, Err: err}
 }
 
 // finish handles a job that has run. Its results stay in the ordering queue until all earlier entries have left.
@@ -223,13 +221,13 @@ func (s *concurrentOp) finish(j *Job) error {
 	if err := s.save(j); err != nil {
 		return err
 	}
-	l, each := s.t.queues, j.Took/time.Duration(len(j.calls))
+	l, each := s.queues, j.Took/time.Duration(len(j.calls))
 	for i, e := range j.calls {
 		if e.err != nil && s.policy.Action == plan.Fail {
 			return l.deliver(e) // fail immediately, so that no later call for this key starts
 		}
 		if e.weight > 0 {
-			s.t.watch.times.steps[s.node.ID].ns.Add(e.weight * int64(each))
+			s.queues.watch.times.steps[s.node.ID].ns.Add(e.weight * int64(each))
 		}
 		c := e.chain
 		if c.open--; c.open == 0 {

@@ -8,48 +8,56 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
+// A chunkPlanner decides which operators may emit their results in chunks (see [chunker]).
+//
 // Chunks reorder an operator's due rows relative to the rest of a record's work. That is allowed only if the two never
 // meet in an operator, a store or a topic. Otherwise the operator emits all rows at once.
 //
-// For results that come before the record, the order can still differ in two ways: they precede all of the record's
-// punctuations, and a pattern with allowed lateness sorts them first among the events of their millisecond.
+// Results that come before the record can still change their order in two ways. They precede all of the record's
+// punctuations. And a pattern with allowed lateness sorts them first among the events of their millisecond.
+type chunkPlanner struct {
+	sub     *plan.Sub
+	chunks  *chunker
+	clocks  *operatorClocks
+	streams *streamClocks
+}
 
-// planChunks decides which operators may stop within a record of an input, and which may run their chunks before one.
-func (t *Task) planChunks(in *input) {
+// plan decides which operators may stop within a record of an input, and which may run their chunks before one.
+func (cp *chunkPlanner) plan(in *input) {
 	in.early = nil
-	if t.chunkRows() == 0 {
+	if cp.chunks.rows == 0 {
 		return
 	}
 	oneTime := len(in.sources) == 1 || !in.extracts
-	for _, s := range t.chunks.ops {
+	for _, s := range cp.chunks.ops {
 		fed := in.feeds(s.node)
 		switch {
 		case s.Crowded == nil:
-			s.mayWait = s.mayWait && (!fed || t.isIndependent(s, in.hasSource))
-		case !oneTime || s.Clock != nil && (!fed || s.Clock.Follows || s.Clock.LagMs > 0 || slices.ContainsFunc(s.node.Upstream()[1:], t.mayBackdate)):
-		case t.isIndependent(s, func(n *plan.Node) bool { return in.hasSource(n) || t.mayPunctuate(n) }):
+			s.mayWait = s.mayWait && (!fed || cp.isIndependent(s, in.hasSource))
+		case !oneTime || s.Clock != nil && (!fed || s.Clock.Follows || s.Clock.LagMs > 0 || slices.ContainsFunc(s.node.Upstream()[1:], cp.mayBackdate)):
+		case cp.isIndependent(s, func(n *plan.Node) bool { return in.hasSource(n) || cp.mayPunctuate(n) }):
 			in.early = append(in.early, s)
 		}
 	}
 }
 
 // mayBackdate reports whether a node may emit records that are older than the record it has received.
-func (t *Task) mayBackdate(n *plan.Node) bool {
-	return n.OwnState || slices.ContainsFunc(t.timed, func(h timed) bool { return h.node == n }) ||
+func (cp *chunkPlanner) mayBackdate(n *plan.Node) bool {
+	return n.OwnState || slices.ContainsFunc(cp.clocks.timed, func(h timed) bool { return h.node == n }) ||
 		slices.ContainsFunc(n.Stores, func(st *plan.Store) bool { return st.Rules.Windows != "" })
 }
 
 // mayPunctuate reports whether a node may run after a record of any input.
-func (t *Task) mayPunctuate(n *plan.Node) bool {
-	return n.OwnState || slices.ContainsFunc(t.streamOf(n).puncts.list, func(x *punctuation) bool { return x.node == n })
+func (cp *chunkPlanner) mayPunctuate(n *plan.Node) bool {
+	return n.OwnState || slices.ContainsFunc(cp.streams.of(n).puncts.list, func(x *punctuation) bool { return x.node == n })
 }
 
 // isIndependent reports whether the results of s meet no other results that derive from the nodes selected by runs.
-func (t *Task) isIndependent(s *chunkedOp, runs func(*plan.Node) bool) bool {
+func (cp *chunkPlanner) isIndependent(s *chunkedOp, runs func(*plan.Node) bool) bool {
 	expires := func(n *plan.Node) bool { return s.Expires && !n.OwnState && shareStore(n, s.node) }
 	isFirst := func(n *plan.Node) bool { return n == s.node || expires(n) && slices.Equal(n.Parents, s.node.Parents) }
-	own := t.reached(isFirst)
-	for other := range t.reached(runs) {
+	own := cp.reached(isFirst)
+	for other := range cp.reached(runs) {
 		if own[other] {
 			continue
 		}
@@ -66,9 +74,9 @@ func (t *Task) isIndependent(s *chunkedOp, runs func(*plan.Node) bool) bool {
 }
 
 // reached returns the nodes selected by from, and all nodes downstream of them.
-func (t *Task) reached(from func(*plan.Node) bool) map[*plan.Node]bool {
+func (cp *chunkPlanner) reached(from func(*plan.Node) bool) map[*plan.Node]bool {
 	all := map[*plan.Node]bool{}
-	for _, n := range t.cfg.Sub.Nodes { // parents come first
+	for _, n := range cp.sub.Nodes { // parents come first
 		if from(n) || slices.ContainsFunc(n.Parents, func(p *plan.Node) bool { return all[p] }) {
 			all[n] = true
 		}

@@ -10,33 +10,23 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// BeginSeal starts a commit: it runs the operators' commit hooks once, without waiting for calls. The task takes no
-// record until Seal. Once the task is not [Task.Busy], Seal does not block.
+// BeginSeal starts a commit by running the commit hooks. These are functions with which operators emit the updates that
+// they have held back. BeginSeal does not wait for the calls of concurrent operators (see [orderingQueues]).
+//
+// The task takes no record until [Task.Seal]. Once the task is not [Task.Busy], Seal does not block.
 func (t *Task) BeginSeal() error {
 	if t.sealing {
 		return nil
 	}
 	t.sealing = true
-	t.current = plan.Current{Partition: t.id.Partition}
+	t.scope.leaveRecord()
 	if t.queues != nil {
 		t.queues.quota.begin()
 	}
 	for _, h := range t.hooks {
-		if err := t.runInOrder(h.node, h.run); err != nil {
+		if err := t.caller.runInOrder(h.node, h.run); err != nil {
 			return fmt.Errorf("task %s: commit: %w", t.id, err)
 		}
-	}
-	return nil
-}
-
-// endSeal blocks until all results are forwarded.
-func (t *Task) endSeal() error {
-	if err := t.settle(); err != nil {
-		return err
-	}
-	t.sealing = false
-	if t.queues != nil {
-		t.queues.quota.end(t.records)
 	}
 	return nil
 }
@@ -46,11 +36,11 @@ func (t *Task) Sealing() bool { return t.sealing }
 
 // WantsCommit reports whether the task takes no more records before a commit.
 func (t *Task) WantsCommit() bool {
-	return t.queues != nil && len(t.queues.quota.ops) > 0 && t.records-t.queues.quota.from >= t.queues.quota.records
+	return t.queues != nil && len(t.queues.quota.ops) > 0 && t.path.count-t.queues.quota.from >= t.queues.quota.records
 }
 
-// A quota limits the records between two commits if a commit hook emits into a concurrent operator. Such a task has no
-// other backpressure, and the calls for all changed rows could outlast a transaction or a rebalance.
+// A quota limits the records between two commits. It is needed if a commit hook emits into a concurrent operator. Each
+// changed row then causes a call at the commit, and these calls could outlast a transaction or a rebalance.
 type quota struct {
 	ops     []*concurrentOp // the concurrent operators downstream of commit hooks
 	made    []int64         // their call counts before the hooks ran
@@ -86,4 +76,10 @@ func (q *quota) end(records int64) {
 			q.records = max(limit, int64(min(float64(q.records), float64(taken*limit)*workHorizon.Seconds()/work.Seconds())))
 		}
 	}
+}
+
+// A hook is a function that an operator has registered with its task.
+type hook struct {
+	node *plan.Node
+	run  func() error
 }

@@ -13,6 +13,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
+// deadLetters writes failed records to dead-letter topics, with headers that describe the failure.
+type deadLetters struct {
+	outputs *topicOutputs
+	byTopic map[string]plan.Output
+}
+
 // letterHeader is the prefix of the headers that describe a failure (KIP-1034).
 const letterHeader = "__streams.errors."
 
@@ -26,42 +32,30 @@ const (
 	letterOffset    = letterHeader + "offset"
 )
 
-// sendDeadLetter sends the current input record to a dead-letter topic, with the headers of KIP-1034. If there is no
-// current record, it sends an empty one.
-func (t *Task) sendDeadLetter(topic string, e *RecordError) error {
-	raw := t.current.AsFetched()
-	if t.current.Waited != nil {
-		raw = new(t.current.Waited())
-	} else if raw == nil {
-		raw = &plan.Raw{Timestamp: max(t.stream.now, 0)}
-	}
-	return t.sendRawDeadLetter(topic, raw, e)
-}
-
-// deadLetterOutput returns the output for a dead-letter topic. If the broker rejects a dead letter because its
+// output returns the output for a dead-letter topic. If the broker rejects a dead letter because its
 // timestamp is ahead of the broker's clock, the letter is sent again with the current time.
-func (t *Task) deadLetterOutput(topic string) plan.Output {
-	if out := t.deadLetters[topic]; out != nil {
+func (dl *deadLetters) output(topic string) plan.Output {
+	if out := dl.byTopic[topic]; out != nil {
 		return out
 	}
 	var out plan.Output
-	if ways, ok := t.cfg.Out.(SinkOutputs); ok {
-		out = t.output(ways, Destination{Topic: topic, Partition: AnyPartition, OnReject: func(r Rejected) (func() error, error) {
+	if ways, ok := dl.outputs.out.(SinkOutputs); ok {
+		out = dl.outputs.open(ways, Destination{Topic: topic, Partition: AnyPartition, OnReject: func(r Rejected) (func() error, error) {
 			return func() error {
-				if !r.TooNew || r.Record.Timestamp <= t.now {
+				if !r.TooNew || r.Record.Timestamp <= dl.outputs.wall.now {
 					return fmt.Errorf("write a dead letter to %s: %w", r.Partition, r.Err)
 				}
-				return out(r.Record.Key, r.Record.Value, t.now, r.Record.Headers)
+				return out(r.Record.Key, r.Record.Value, dl.outputs.wall.now, r.Record.Headers)
 			}, nil
 		}})
 	} else {
-		out = t.cfg.Out.Output(topic)
+		out = dl.outputs.out.Output(topic)
 	}
-	t.deadLetters[topic] = out
+	dl.byTopic[topic] = out
 	return out
 }
 
-func (t *Task) sendRawDeadLetter(topic string, raw *plan.Raw, e *RecordError) error {
+func (dl *deadLetters) send(topic string, raw *plan.Raw, e *RecordError) error {
 	headers := slices.Clone(raw.Headers)
 	add := func(key, value string) { headers = append(headers, plan.Header{Key: key, Value: []byte(value)}) }
 	add(letterException, kindOf(e.Err))
@@ -70,7 +64,7 @@ func (t *Task) sendRawDeadLetter(topic string, raw *plan.Raw, e *RecordError) er
 	add(letterTopic, e.Topic)
 	add(letterPartition, strconv.Itoa(int(e.Partition)))
 	add(letterOffset, strconv.FormatInt(e.Offset, 10))
-	return t.deadLetterOutput(topic)(raw.Key, raw.Value, max(raw.Timestamp, 0), headers)
+	return dl.output(topic)(raw.Key, raw.Value, max(raw.Timestamp, 0), headers)
 }
 
 // kindOf names the type of the innermost error.

@@ -20,6 +20,9 @@
 //
 // # Terms
 //
+//   - Stream time is the highest timestamp that a task has processed. Partition time is the same for one input.
+//   - A punctuation is a function that an operator has scheduled to run periodically.
+//   - A watermark is a promise that no earlier record will come.
 //   - An ordered input (or ordered topic) is a repartition topic whose reader restores event-time order. See [plan.Hop]
 //     and package order.
 //   - The order key ([order.Key]) is the position of a record in the merge of all source partitions by event time. The
@@ -31,24 +34,37 @@
 //     operators that a record may pass before it. An ordering queue connects each level to the next.
 //   - A chunk is a bounded part of the results that one record makes due. The owner can commit between chunks.
 //
-// # Files
+// # Parts
 //
-//	task.go               the task: construction and commit
-//	inputs.go             offering batches, Run, and waiting for an empty input
-//	pick.go               which input comes next; pick_ordered.go does the same with ordered inputs or timers
-//	ordered_input.go      reading an ordered topic; stamps.go writes one
-//	record.go             the path of a record through its sources
-//	env.go                the services that a task offers to its operators
-//	watermarks.go         the event time of each operator
-//	timers.go             results that become due between records
-//	punctuate.go          punctuations
-//	sweeps.go             dropping old rows once a slower stage has passed them
-//	pauses.go             work that waits for a pause in the input
-//	future_timestamps.go  records whose timestamp is far ahead
-//	chunks.go             commits between the results of one record
-//	policy.go             failures: retries, skips and dead letters
-//	calls.go              concurrent operators: which calls run when
-//	ordering_queues.go    the order of records and time downstream of concurrent operators
-//	prefetch.go           telling stores which keys come next
-//	times.go              the metadata that is committed with the offsets
+// A Task consists of parts that each own their state. connect.go shows which other parts each one uses. No part
+// uses the Task itself. Operators reach the parts through env (env.go), which does.
+//
+//	Task            task.go             the calls of the owner; also build.go, run.go, commit.go and stepping.go
+//	graph           graph.go            the built operators
+//
+//	Inputs          inputs.go           offered batches, and waiting for an empty input; input.go is one input
+//	picker          pick.go             which input comes next
+//	merge           merge.go            the same with ordered inputs (ordered_input.go) or timers
+//	recordPath      record.go           the path of a record through its sources
+//	keyChecks       keycheck.go         records in the wrong partition
+//	replayer        replay.go           processing a dead letter again
+//
+//	scope           scope.go            the current record and operator
+//	wallClock       wallclock.go        the wall-clock time
+//	streamClocks    streamtime.go       stream time
+//	eventOrder      event_order.go      the order key and the instant
+//	savedTimes      times.go            the metadata that is committed with the offsets
+//
+//	caller          caller.go           calling an operator outside of a record
+//	operatorClocks  clocks.go           the event time of operators that no record reaches
+//	timerSet        timers.go           results that become due between records
+//	punctuator      punctuate.go        periodic functions
+//	sweeper         sweeps.go           dropping old rows once a slower stage has passed them
+//	pauseHooks      pauses.go           work that waits for a pause in the input
+//	chunker         chunks.go           commits between the results of one record
+//	orderingQueues  ordering_queues.go  the order downstream of concurrent operators; calls.go schedules their calls
+//
+//	sinks           sinks.go            the outputs of sinks
+//	errorPolicy     policy.go           failures: retries, skips and dead letters
+//	DropCounts      drops.go            counts of dropped records
 package task

@@ -8,8 +8,10 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A record whose timestamp is far ahead of both its neighbors in the partition is an outlier: its timestamp is most
-// likely wrong. An outlier is processed with its own timestamp, but the merge of inputs uses the time of the following
+// A record whose timestamp is far ahead of both its neighbors in the partition is an outlier. Its timestamp is most
+// likely wrong, and would make all following records late.
+//
+// An outlier is processed with its own timestamp. But it is merged with other inputs by the time of the following
 // record, and event time advances only to that time. The last record of a partition is compared with the wall clock
 // instead.
 
@@ -56,20 +58,20 @@ func (in *input) prependCarried() {
 }
 
 // checkOutlier returns the time to which the next record of an input advances its partition. It is called for a record
-// whose own time, at, jumps.
-func (t *Task) checkOutlier(in *input, at int64) int64 {
+// whose own time, at, jumps. trusted is [wallClock].trusted.
+func (in *input) checkOutlier(at, trusted int64) int64 {
 	r := &in.buf[in.done]
 	if in.checkedTo == r.Offset+1 {
 		return in.movesTo
 	}
 	in.checkedTo, in.movesTo = r.Offset+1, at
-	switch next := t.timeOfNext(in, at); {
+	switch next := in.timeOfNext(at); {
 	case next >= 0 && at-next > plan.MostAheadMs:
 		in.movesTo = max(in.time, next)
-	case next < 0 && at > t.trusted && (in.ahead == 0 || at-in.ahead > plan.MostAheadMs):
+	case next < 0 && at > trusted && (in.ahead == 0 || at-in.ahead > plan.MostAheadMs):
 		in.movesTo, in.ahead = in.time, at
 	}
-	if in.movesTo == at && at <= t.trusted {
+	if in.movesTo == at && at <= trusted {
 		in.ahead = 0
 	}
 	return in.movesTo
@@ -77,7 +79,7 @@ func (t *Task) checkOutlier(in *input, at int64) int64 {
 
 // timeOfNext returns the time of the record that follows the next one, or a negative number if there is none. at is the
 // time of the next record.
-func (t *Task) timeOfNext(in *input, at int64) (next int64) {
+func (in *input) timeOfNext(at int64) (next int64) {
 	r, behind := &in.buf[in.done], in.beyond
 	if in.done+1 < len(in.buf) {
 		behind = &in.buf[in.done+1]
@@ -106,15 +108,15 @@ const maxBrokerAheadMs = 60 * 60_000
 
 // clampFutureTimestamps wraps the output of a sink downstream of an aggregate or a join. A result may inherit its
 // timestamp from an outlier. If a broker would reject that timestamp, the wrapper replaces it with the wall-clock time.
-func (t *Task) clampFutureTimestamps(sink *plan.Node, out plan.Output) plan.Output {
+func (sk *sinks) clampFutureTimestamps(sink *plan.Node, out plan.Output) plan.Output {
 	remembers := func(n *plan.Node) bool { return len(n.Stores) > 0 && !n.OwnState }
-	if sink.Internal || t.cfg.Instant != nil || t.cfg.Sub.Hop(sink.Topic) != nil || !slices.ContainsFunc(sink.Upstream(), remembers) {
+	if sink.Internal || sk.wall.simulated || sk.sub.Hop(sink.Topic) != nil || !slices.ContainsFunc(sink.Upstream(), remembers) {
 		return out
 	}
-	w := env{t}.Watermark(sink)
+	w := sk.order.watermark(sink)
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		if timestamp > t.now+maxBrokerAheadMs && t.now > 0 && w.Limit(timestamp) < timestamp {
-			timestamp = t.now
+		if timestamp > sk.wall.now+maxBrokerAheadMs && sk.wall.now > 0 && w.Limit(timestamp) < timestamp {
+			timestamp = sk.wall.now
 		}
 		return out(key, value, timestamp, headers)
 	}

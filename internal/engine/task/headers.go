@@ -9,26 +9,27 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// BorrowsHeaders reports whether the headers of the input's records are unreferenced once the records are processed.
+// BorrowsHeaders reports whether nothing refers to the headers of the input's records once the records are processed.
+// The caller may then reuse their memory.
 func (in Input) BorrowsHeaders() bool { return in.of.borrowsHeaders || in.of.ordered != nil }
 
-// planHeaders sets in.borrowsHeaders. It is called after the sources of the input are built.
-func (t *Task) planHeaders(in *input) {
-	in.borrowsHeaders = !t.readsAgain(in) && len(t.cfg.Interceptors) == 0 &&
-		!slices.ContainsFunc(in.sources, func(s source) bool { return !s.in.BorrowsHeaders })
+// planHeaders sets in.borrowsHeaders. It is called after the sources of the input are built. sourcesOnly is false if
+// anything but the sources sees the fetched records, such as a trace or an interceptor.
+func (in *input) planHeaders(sourcesOnly bool, current *plan.Current) {
+	in.borrowsHeaders = sourcesOnly && !slices.ContainsFunc(in.sources, func(s source) bool { return !s.in.BorrowsHeaders })
 	if invariant.Enabled && in.borrowsHeaders {
 		for i := range in.sources {
-			t.poisonHeaders(&in.sources[i].in)
+			poisonHeaders(&in.sources[i].in, current)
 		}
 	}
 }
 
 // poisonHeaders makes a source overwrite the headers of each record after processing it. Tests then expose an operator
 // that retains headers although its [plan.Use] says that it does not.
-func (t *Task) poisonHeaders(source *plan.Input) {
+func poisonHeaders(source *plan.Input, current *plan.Current) {
 	run := source.Run
 	source.Run = func() error {
-		defer copyHeaders(t.current.Raw).poison()
+		defer copyHeaders(current.Raw).poison()
 		return run()
 	}
 	if take := source.Take; take != nil {

@@ -25,7 +25,8 @@ func CheckInterceptors(list []Interceptor) error {
 	return nil
 }
 
-// A chain runs the interceptors of one direction for one topic.
+// A chain runs the interceptors of one topic, either for reading or for writing. An interceptor is a function of the
+// application that may change the bytes, headers and timestamp of each record.
 type chain struct {
 	calls  []func(*Intercepted) error
 	place  Intercepted // template with the topic and partition set
@@ -65,12 +66,12 @@ func (c *chain) run(r *plan.Raw) (err error) {
 	return nil
 }
 
-// interceptedOutput is sinkOutput preceded by the Write interceptors. They run in reverse order, so that wrappings such
-// as compression and encryption are applied in the opposite order to the one in which Read removes them.
-func (t *Task) interceptedOutput(sink *plan.Node, topic string, partition int32) plan.Output {
-	out := t.sinkOutput(sink, topic, partition)
-	c := &chain{panics: &t.panics, place: Intercepted{Topic: topic, Partition: -1, Internal: sink.Internal}}
-	for _, x := range slices.Backward(t.cfg.Interceptors) {
+// openIntercepted is like open, but runs the Write interceptors first. They run in reverse order, so that Read removes
+// wrappings such as compression and encryption from the outside in.
+func (sk *sinks) openIntercepted(sink *plan.Node, topic string, partition int32) plan.Output {
+	out := sk.open(sink, topic, partition)
+	c := &chain{panics: &sk.policy.panics, place: Intercepted{Topic: topic, Partition: -1, Internal: sink.Internal}}
+	for _, x := range slices.Backward(sk.interceptors) {
 		if x.Write != nil {
 			c.calls = append(c.calls, x.Write)
 		}
@@ -91,7 +92,7 @@ func (t *Task) interceptedOutput(sink *plan.Node, topic string, partition int32)
 		}
 		r := plan.Raw{Key: key, Value: value, Timestamp: timestamp, Headers: headers, Offset: -1}
 		if err := c.run(&r); err != nil {
-			_, err = t.failed(sink, plan.Producing, 0, err)
+			_, err = sk.policy.failed(sink, plan.Producing, 0, err)
 			return err
 		}
 		return out(r.Key, r.Value, r.Timestamp, r.Headers)
@@ -106,12 +107,12 @@ type readChain struct {
 }
 
 // newReadChain returns nil if no interceptor has a Read function.
-func (t *Task) newReadChain(source *plan.Node, topic string) *readChain {
-	c := chain{panics: &t.panics, place: Intercepted{Topic: topic, Partition: t.id.Partition, Internal: source.Internal}}
+func newReadChain(interceptors []Interceptor, panics *panics, partition int32, source *plan.Node, topic string) *readChain {
+	c := chain{panics: panics, place: Intercepted{Topic: topic, Partition: partition, Internal: source.Internal}}
 	if source.Global {
 		c.place.Partition = -1 // one task reads all partitions
 	}
-	for _, x := range t.cfg.Interceptors {
+	for _, x := range interceptors {
 		if x.Read != nil {
 			c.calls = append(c.calls, x.Read)
 		}

@@ -13,7 +13,8 @@ import (
 // JobsAhead is the most jobs that an operator has in its [Pool], per goroutine.
 const JobsAhead = 4
 
-// A Pool runs the jobs of a task's concurrent operators, at most Calls.Limit jobs of one operator at a time.
+// A Pool supplies the goroutines for a task's concurrent operators (see [concurrentOp]), because a task starts none
+// itself. It runs at most Calls.Limit jobs of one operator at a time.
 type Pool interface {
 	// Start arranges for [Job.Run] to be called. It does not block.
 	Start(*Job)
@@ -63,7 +64,7 @@ func (j *Job) Run(ctx context.Context, pause func(ms int64) error) {
 func (j *Job) try(ctx context.Context, c plan.Call) (panicked bool, err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			panicked, err = true, j.op.t.panics.describe(v)
+			panicked, err = true, j.op.queues.policy.panics.describe(v)
 		}
 	}()
 	timeout := j.Node().Calls.Timeout

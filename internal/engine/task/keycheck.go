@@ -14,6 +14,17 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
+// keyChecks detects records that are in the wrong partition. A join or an aggregate needs all records of a key in one
+// partition, but producers may use different partitioners, called schemes here. The check starts with all allowed
+// schemes, and rules out each scheme that a record does not fit.
+type keyChecks struct {
+	all []*keyCheck
+
+	ruleOf  func(source *plan.Node, topic string) *KeyRule // see [Config].Keys
+	current *plan.Current
+	policy  *errorPolicy
+}
+
 // A KeyRule is what a task needs to check that the records of a topic are in the partitions of their keys.
 type KeyRule struct {
 	Group      *plan.KeyedGroup
@@ -41,13 +52,15 @@ const (
 // A keyCheck checks the keys of one source of one input. When one scheme remains, that costs one hash per record.
 type keyCheck struct {
 	*KeyRule
-	t      *Task
-	node   *plan.Node
-	topic  string
-	at     partitioning.Position
-	set    partitioning.Set // the schemes that are not ruled out
-	agreed bool             // set has been agreed with the group
-	quick  int              // how many more records are checked by their hash alone
+	current *plan.Current
+	policy  *errorPolicy
+	peers   *keyChecks
+	node    *plan.Node
+	topic   string
+	at      partitioning.Position
+	set     partitioning.Set // the schemes that are not ruled out
+	agreed  bool             // set has been agreed with the group
+	quick   int              // how many more records are checked by their hash alone
 
 	placed, misplaced int
 	// Hashed bit sets of the distinct keys whose bytes equal the application's own encoding, and of the keys whose
@@ -55,21 +68,22 @@ type keyCheck struct {
 	sameFormat, otherFormat uint64
 }
 
-// newKeyCheck returns nil if the keys of a source are not checked. A backlog is not checked, because the rescale chose
-// its partitions.
-func (t *Task) newKeyCheck(in *input, n *plan.Node) *keyCheck {
-	if t.cfg.Keys == nil || in.backlog {
+// add returns a new check for a source, or nil if its keys are not checked. A backlog (see backlog.go) is not
+// checked, because the rescale chose its partitions.
+func (kc *keyChecks) add(in *input, n *plan.Node, committed namedTimes) *keyCheck {
+	if kc.ruleOf == nil || in.backlog {
 		return nil
 	}
-	rule := t.cfg.Keys(n, in.topic)
+	rule := kc.ruleOf(n, in.topic)
 	if rule == nil {
 		return nil
 	}
 	c := &keyCheck{
-		KeyRule: rule, t: t, node: n, topic: in.topic, set: t.committedTimes.schemes(n, rule.Group.Allowed),
-		at: partitioning.Position{Partition: t.id.Partition, Partitions: rule.Partitions, Window: n.KeySuffix},
+		KeyRule: rule, current: kc.current, policy: kc.policy, peers: kc,
+		node: n, topic: in.topic, set: committed.schemes(n, rule.Group.Allowed),
+		at: partitioning.Position{Partition: in.partition, Partitions: rule.Partitions, Window: n.KeySuffix},
 	}
-	t.keyChecks = append(t.keyChecks, c)
+	kc.all = append(kc.all, c)
 	return c
 }
 
@@ -93,7 +107,7 @@ func (c *keyCheck) guardTake(take plan.Take) plan.Take {
 		return nil
 	}
 	return func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
-		if c.t.current.Fetched != nil || !c.passes(r.Key) {
+		if c.current.Fetched != nil || !c.passes(r.Key) {
 			return false, nil
 		}
 		return take(r, partitionTime, streamTime)
@@ -116,9 +130,9 @@ func (c *keyCheck) passes(key []byte) bool {
 // the error policy.
 func (c *keyCheck) check(r *plan.Raw) error {
 	key := r.Key
-	intercepted := c.t.current.Fetched != nil
+	intercepted := c.current.Fetched != nil
 	if intercepted { // the partition was chosen from the bytes as fetched
-		key = c.t.current.AsFetched().Key
+		key = c.current.AsFetched().Key
 	}
 	if c.passes(key) {
 		return nil
@@ -152,7 +166,7 @@ func (c *keyCheck) check(r *plan.Raw) error {
 	return err
 }
 
-func (c *keyCheck) stop(err error) error { return c.t.recordError(c.node, plan.Decoding, err) }
+func (c *keyCheck) stop(err error) error { return c.policy.recordError(c.node, plan.Decoding, err) }
 
 // compareFormat returns the bytes whose hash must match the partition. Equal keys can have different bytes, such as
 // JSON with and without spaces, or with two schema ids. If the group has a repartition topic, the application's own
@@ -171,7 +185,7 @@ func (c *keyCheck) compareFormat(r *plan.Raw) (hashed []byte, _ error) {
 	if repartitioned {
 		return own, nil
 	}
-	for _, peer := range c.t.keyChecks {
+	for _, peer := range c.peers.all {
 		if peer.Group == c.Group && (c.differs(peer) || peer.differs(c)) {
 			return nil, fmt.Errorf("the producers of %q format their keys differently, as JSON with other spaces or another order of fields, or with other schema ids, "+
 				"so equal keys are in different partitions: have them write the same bytes, or Repartition the streams", c.Topics)
@@ -236,7 +250,8 @@ func (n namedTimes) schemes(source *plan.Node, allowed partitioning.Set) partiti
 	return allowed
 }
 
-// CommittedSchemes returns the allowed schemes that a source had not ruled out when the metadata of an offset was committed.
+// CommittedSchemes returns the allowed schemes that a source had not ruled out when the metadata of an offset was
+// committed.
 func CommittedSchemes(metadata string, source *plan.Node, allowed partitioning.Set) partitioning.Set {
 	m, _ := decodeTimes(metadata)
 	return namedTimes(m.observed).schemes(source, allowed)

@@ -11,9 +11,13 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An orderedInput is the extra state of an input that restores event-time order (see [plan.Hop]). Offered records go
-// into its buffer, and move from there to input.buf in runs of consecutive order keys. input.next is the read position;
-// the committed offset is the first unprocessed one.
+// An orderedInput restores the event-time order of a repartition topic (see [plan.Hop]). Several tasks write to each
+// partition of such a topic, so offset order is not time order there. Each record carries an order key, which gives its
+// place in time order.
+//
+// Offered records wait in the buffer until a watermark promises that no lower key will come. They then move to
+// input.buf, in runs of consecutive keys. Records are therefore processed out of offset order. The task commits the
+// first unprocessed offset, with a cursor that marks the processed records after it. input.next is the read position.
 type orderedInput struct {
 	*order.Buffer
 	cursor   order.Cursor
@@ -40,39 +44,31 @@ type watermarkAt struct {
 // last.
 const maxPendingWatermarks = 256
 
-// openOrderedInput makes an input ordered if the plan requires it, or if an earlier version of the application has
+// open makes an input ordered if the plan requires it, or if an earlier version of the application has
 // processed records beyond the committed offset.
-func (t *Task) openOrderedInput(in *input, start Origin) {
-	out, ok := t.cfg.Out.(SinkOutputs)
-	if !ok || t.cfg.Space == nil || t.id.Partition >= out.Partitions(in.topic) { // other topics of the task may have more partitions
+func (m *merge) open(in *input, cfg *Config) {
+	out, ok := cfg.Out.(SinkOutputs)
+	if !ok || cfg.Space == nil || m.id.Partition >= out.Partitions(in.topic) { // other topics of the task may have more partitions
 		return
 	}
-	cursor, planned := CursorOf(start), t.cfg.Sub.Hop(in.topic)
+	start := cfg.Start[in.topic]
+	cursor, planned := CursorOf(start), cfg.Sub.Hop(in.topic)
 	if planned == nil && !cursor.IsAhead(start.Offset) {
 		return
 	}
-	h := &orderedInput{Buffer: order.NewBuffer(t.cfg.Space, &cursor), cursor: cursor, starved: true, promised: order.MinKey, skipOnly: planned == nil}
+	h := &orderedInput{Buffer: order.NewBuffer(cfg.Space, &cursor), cursor: cursor, starved: true, promised: order.MinKey, skipOnly: planned == nil}
 	if h.skipOnly {
 		h.watermark.Bound = order.UpTo(order.MaxKey)
 	}
 	if !in.internal {
-		h.Foreign = new(t.keyOf(in, 0, 0))
+		h.Foreign = new(in.keyOf(0, 0))
 	}
-	in.ordered, in.checksOutliers, t.merge.ordered = h, false, append(t.merge.ordered, in)
-}
-
-// Close ends open traces and frees the task's buffers. It does not close the stores. The owner calls it when it gives
-// up the task.
-func (t *Task) Close() {
-	t.endTraces()
-	for _, in := range t.merge.ordered {
-		in.ordered.Close()
-	}
+	in.ordered, in.checksOutliers, m.ordered = h, false, append(m.ordered, in)
 }
 
 // Observe gives the task a watermark of an ordered input. The watermark bounds the records from the offset end onward.
 func (t *Task) Observe(topic string, w order.Watermark, end int64) {
-	if in := t.byTopic[topic]; in != nil && in.ordered != nil {
+	if in := t.inputs.byTopic[topic]; in != nil && in.ordered != nil {
 		h := in.ordered
 		h.pending = append(h.pending[:min(len(h.pending), maxPendingWatermarks-1)], watermarkAt{w, end})
 	}
@@ -80,7 +76,7 @@ func (t *Task) Observe(topic string, w order.Watermark, end int64) {
 
 // bufferOffered moves the offered records of an ordered input into its buffer, and applies the watermarks that take
 // effect as a result.
-func (t *Task) bufferOffered(in *input) error {
+func (m *merge) bufferOffered(in *input) error {
 	h := in.ordered
 	if n := len(h.offered); n > 0 {
 		if first := h.offered[0].Offset; first < in.next.Offset {
@@ -88,7 +84,7 @@ func (t *Task) bufferOffered(in *input) error {
 		}
 		in.next = Position{h.offered[n-1].Offset + 1, h.offered[n-1].Epoch}
 		if err := h.Add(h.offered, in.seen, &h.cursor); err != nil {
-			return fmt.Errorf("task %s: %w", t.id, err)
+			return fmt.Errorf("task %s: %w", m.id, err)
 		}
 		h.offered = nil
 	}
@@ -111,17 +107,17 @@ func (h *orderedInput) limit(seen int64) order.Key {
 
 // beginRun fills input.buf with at most most records that were seen by seenBy and whose order keys do not exceed
 // before.
-func (t *Task) beginRun(in *input, most int, seenBy int64, before order.Key) error {
+func (m *merge) beginRun(in *input, most int, seenBy int64, before order.Key) error {
 	h := in.ordered
-	if t.queues != nil { // records that wait for calls still point into the array
+	if m.concurrent { // records that wait for calls still point into the array
 		h.records = nil
 	}
-	h.Recycle(in.borrowsHeaders && !t.keepsBytes(in))
+	h.Recycle(in.borrowsHeaders && !m.inputs.keepsBytes(in))
 	h.run, h.records = slices.Grow(h.run[:0], most), slices.Grow(h.records[:0], most)
 	limit, limitOf := order.MinKey, order.Always
 	for e := h.First(seenBy); e != nil && len(h.run) < most; e = h.First(seenBy) {
 		if e.Seen != limitOf {
-			limit, limitOf = order.Lower(before, t.limitOf(in.stage, e.Seen)), e.Seen
+			limit, limitOf = order.Lower(before, m.limitOf(in.stage, e.Seen)), e.Seen
 		}
 		if limit.Before(&e.Key) {
 			break
@@ -129,7 +125,7 @@ func (t *Task) beginRun(in *input, most int, seenBy int64, before order.Key) err
 		n := len(h.run)
 		h.run, h.records = h.run[:n+1], h.records[:n+1]
 		if err := h.Take(e, &h.run[n], &h.records[n]); err != nil {
-			return fmt.Errorf("task %s: %w", t.id, err)
+			return fmt.Errorf("task %s: %w", m.id, err)
 		}
 	}
 	in.fill(h.records)

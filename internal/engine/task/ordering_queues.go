@@ -9,35 +9,77 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Concurrent operators divide a task into levels (plan.Sub.Levels). Everything that goes from one level to the next
-// waits in an ordering queue: calls, records that bypass the operator, advances of time, and commit hooks. Each level
-// therefore sees the same events in the same order as if every call had returned immediately.
+// orderingQueues keeps records in order in a task with concurrent operators. A concurrent operator calls user code on
+// other goroutines, so its results come later and in any order (see [concurrentOp]).
+//
+// These operators divide a task into levels. The level of a node is the number of concurrent operators that a record
+// may pass before it. Everything that goes from one level to the next waits in an ordering queue: calls, records that
+// bypass the operator, advances of time, and commit hooks. Each level therefore sees the same events in the same order
+// as if every call had returned immediately.
 //
 //	level 0           queue 0                   level 1
 //	orders -> call -> [call|time|row|call] -+-> join -> window
 //	prices ---------------------^           +-> table
 //
-// If a queue is not empty after Collect, a job is in the pool. The owner has nothing to do until a job ends.
+// If a queue is not empty after [Task.Collect], a job is in the pool. The task's owner has nothing to do until a job
+// ends.
+type orderingQueues struct {
+	queueEnv
+	pool        Pool
+	synchronous bool // the task has no pool, and makes each call itself
+	levels      map[*plan.Node]int
+	all         []orderingQueue // all[i] leads from level i to the next
+	ops         []*concurrentOp
+	timed       int       // the last level that may need event time
+	span        *span     // trace of the current record; nil: it is not traced
+	spans       list.List // the spans that have not ended
+	spare       plan.Spares[entry]
+	quota       quota
+}
+
+// A queueEnv holds the parts of a task that its ordering queues use.
+type queueEnv struct {
+	// An entry saves the state of these parts, and restores it when the entry is delivered.
+	scope   *scope
+	streams *streamClocks
+	order   *eventOrder
+	policy  *errorPolicy
+	watch   *stopwatch // nil: records are not timed
+
+	// These parts run the records, and the work that becomes due at each level.
+	path   *recordPath
+	caller *caller
+	puncts *punctuator
+	timers *timerSet
+	merge  *merge
+	wall   *wallClock
+}
+
+func newOrderingQueues(cfg *Config, env queueEnv) *orderingQueues {
+	l := &orderingQueues{queueEnv: env, pool: cfg.Pool, synchronous: cfg.Pool == nil, levels: cfg.Sub.Levels()}
+	if l.synchronous {
+		l.pool = &inline{pause: cfg.Pause}
+	}
+	for _, n := range cfg.Sub.Nodes {
+		for len(l.all) < n.ResultLevel(l.levels) {
+			l.all = append(l.all, orderingQueue{level: len(l.all)})
+		}
+		level := l.levels[n]
+		if n.Calls != nil {
+			s := newConcurrentOp(l, n, level, slices.Contains(cfg.Sub.Loose, n))
+			l.ops, l.all[level].ops = append(l.ops, s), append(l.all[level].ops, s)
+		} else if n.Remembers() {
+			l.timed = max(l.timed, level)
+		}
+	}
+	return l
+}
 
 // An ordering queue is full at this many entries, or at this many bytes of their input records.
 const (
 	maxQueueEntries = 1 << 15
 	maxQueueBytes   = 16 << 20
 )
-
-// orderingQueues is the state that only a task with concurrent operators needs.
-type orderingQueues struct {
-	t      *Task
-	pool   Pool
-	levels map[*plan.Node]int
-	all    []orderingQueue // all[i] leads from level i to the next
-	ops    []*concurrentOp
-	timed  int       // the last level that may need event time
-	span   *span     // trace of the current record; nil: it is not traced
-	spans  list.List // the spans that have not ended
-	spare  plan.Spares[entry]
-	quota  quota
-}
 
 type orderingQueue struct {
 	level       int // the level that feeds the queue
@@ -78,73 +120,18 @@ func (e *entry) passes(line int) {
 	c.now = max(c.now, e.streamTime)
 }
 
-// newOrderingQueues returns nil for a task without concurrent operators.
-func newOrderingQueues(t *Task) *orderingQueues {
-	if len(t.cfg.Sub.Concurrent()) == 0 {
-		return nil
-	}
-	l := &orderingQueues{t: t, pool: t.cfg.Pool, levels: t.cfg.Sub.Levels()}
-	if l.pool == nil {
-		l.pool = &inline{pause: t.cfg.Pause}
-	}
-	for _, n := range t.cfg.Sub.Nodes {
-		for len(l.all) < n.ResultLevel(l.levels) {
-			l.all = append(l.all, orderingQueue{level: len(l.all)})
-			for _, c := range t.streams {
-				c.levels = append(c.levels, levelClock{now: c.now, delivered: c.now})
-			}
-		}
-		level := l.levels[n]
-		if n.Calls != nil {
-			s := newConcurrentOp(t, n, level)
-			l.ops, l.all[level].ops = append(l.ops, s), append(l.all[level].ops, s)
-		} else if n.Remembers() {
-			l.timed = max(l.timed, level)
-		}
-	}
-	return l
-}
-
 func (e env) Concurrent() bool { return e.t.queues != nil }
 
-// level returns the level of a node.
-func (t *Task) level(n *plan.Node) int {
-	if t.queues == nil {
-		return 0
-	}
-	return t.queues.levels[n]
-}
-
-// edges returns the edges from a node to its children.
-func (t *Task) edges(n *plan.Node) []any {
-	outs := make([]any, len(n.Children))
-	for i, c := range n.Children {
-		outs[i] = t.edgeTo(n, c, t.entries[c])
-	}
-	return outs
-}
-
-// edgeTo returns the edge from a node to the entry point of a downstream node. An edge between levels goes through the
-// ordering queues.
-func (t *Task) edgeTo(n, child *plan.Node, entry any) any {
-	l := t.queues
-	if l == nil || n.ResultLevel(l.levels) == l.levels[child] {
-		return entry
-	}
-	from, to := n.ResultLevel(l.levels), l.levels[child]
-	return plan.Delayed{Entry: entry, Hold: func(h plan.Held) error { return l.send(l.newEntry(n, to, h), from) }}
-}
-
 func (l *orderingQueues) newEntry(n *plan.Node, to int, h plan.Held) *entry {
-	t, e := l.t, l.spare.Get()
-	e.held, e.node, e.to, e.current, e.stream, e.span = h, n, to, t.current, t.streamOf(n), l.span
+	e := l.spare.Get()
+	e.held, e.node, e.to, e.current, e.stream, e.span = h, n, to, l.scope.current, l.streams.of(n), l.span
 	e.streamTime = e.stream.now
-	if e.cause, e.instant = t.laterCause(), *t.instant; t.current.Raw != nil {
-		e.raw, e.current.Raw = *t.current.Raw, &e.raw
+	if e.cause, e.instant = l.order.laterCause(), *l.order.instant; l.scope.current.Raw != nil {
+		e.raw, e.current.Raw = *l.scope.current.Raw, &e.raw
 	}
 	e.current.KeepWaited()
-	if t.at.Timer != nil {
-		e.weight = t.watch.weight
+	if l.scope.at.Timer != nil {
+		e.weight = l.watch.weight
 	}
 	if e.span != nil {
 		e.span.open++
@@ -192,36 +179,35 @@ func (l *orderingQueues) send(e *entry, from int) error {
 
 // deliver runs an entry that has reached its level, with the task's context restored from the entry.
 func (l *orderingQueues) deliver(e *entry) (err error) {
-	t := l.t
-	current, streamTime, node, span, failure := t.current, e.stream.now, t.at.Node, l.span, t.failure
-	t.current, e.stream.now, l.span, t.failure = e.current, e.streamTime, e.span, nil
-	t.cause, e.cause, *t.instant, e.instant = e.cause, t.cause, e.instant, *t.instant
-	level := t.retiming.level
-	t.retiming.level = e.to
-	timed := e.weight > 0 && t.at.Timer == nil
+	current, streamTime, node, span, failure := l.scope.current, e.stream.now, l.scope.at.Node, l.span, l.policy.skipped
+	l.scope.current, e.stream.now, l.span, l.policy.skipped = e.current, e.streamTime, e.span, nil
+	l.order.cause, e.cause, *l.order.instant, e.instant = e.cause, l.order.cause, e.instant, *l.order.instant
+	level := l.order.retiming.level
+	l.order.retiming.level = e.to
+	timed := e.weight > 0 && l.scope.at.Timer == nil
 	if timed {
-		t.watch.resume(int32(e.node.ID), e.weight)
+		l.watch.resume(int32(e.node.ID), e.weight)
 	}
 	err = l.runTimers(e)
-	if t.instant.Retimed {
-		t.retiming.note(t.instant.Stage)
+	if l.order.instant.Retimed {
+		l.order.retiming.note(l.order.instant.Stage)
 	}
-	switch t.setInstant(*t.instant); {
+	switch l.order.setInstant(*l.order.instant); {
 	case err != nil:
 	case e.held == nil:
 		err = l.runTick(e)
 	case e.err != nil:
-		_, err = t.failed(e.node, plan.Processing, 0, e.err)
+		_, err = l.policy.failed(e.node, plan.Processing, 0, e.err)
 	default:
-		err = t.run(e.node, e.held.Forward)
+		err = l.caller.run(e.node, e.held.Forward)
 	}
 	if timed {
-		t.watch.stop()
+		l.watch.stop()
 	}
-	l.leave(e.span, t.failure, err)
-	t.current, e.stream.now, l.span, t.failure = current, streamTime, span, failure
-	t.cause, *t.instant, t.retiming.level = e.cause, e.instant, level
-	t.at.Resume(node)
+	l.leave(e.span, l.policy.skipped, err)
+	l.scope.current, e.stream.now, l.span, l.policy.skipped = current, streamTime, span, failure
+	l.order.cause, *l.order.instant, l.order.retiming.level = e.cause, e.instant, level
+	l.scope.at.Resume(node)
 	*e = entry{}
 	l.spare.Put(e)
 	return err
@@ -281,17 +267,7 @@ func (l *orderingQueues) await(level, most int) error {
 			continue
 		}
 		if err := l.pool.Wait(); err != nil {
-			return l.t.operatorError(q.ops[0].node, err)
-		}
-	}
-	return nil
-}
-
-// settle blocks until all ordering queues are empty.
-func (t *Task) settle() error {
-	for level := 0; t.Busy(); level++ {
-		if err := t.queues.await(level, 0); err != nil {
-			return err
+			return l.policy.operatorError(q.ops[0].node, err)
 		}
 	}
 	return nil
@@ -303,16 +279,40 @@ func (t *Task) Collect(now int64) (moved bool, err error) {
 	if !t.Busy() {
 		return false, nil
 	}
-	t.setWallTime(now)
+	t.wall.set(now)
 	return t.queues.collect(0)
 }
 
 // Busy reports whether the task holds records that wait for calls.
-func (t *Task) Busy() bool {
-	return t.queues != nil && slices.ContainsFunc(t.queues.ops, func(s *concurrentOp) bool { return t.queues.all[s.level].held > 0 })
+func (t *Task) Busy() bool { return t.queues.busy() }
+
+// busy implements [Task.Busy]. l may be nil.
+func (l *orderingQueues) busy() bool {
+	return l != nil && slices.ContainsFunc(l.ops, func(s *concurrentOp) bool { return l.all[s.level].held > 0 })
 }
 
-// blocked reports whether input and punctuations have to wait for Continue, Collect or Seal.
-func (t *Task) blocked() bool {
-	return t.chunks.pending || t.queues != nil && (t.sealing || t.queues.full(0) || t.WantsCommit())
+// level returns the level of a node. l may be nil.
+func (l *orderingQueues) level(n *plan.Node) int {
+	if l == nil {
+		return 0
+	}
+	return l.levels[n]
+}
+
+// count returns the number of queues. l may be nil.
+func (l *orderingQueues) count() int {
+	if l == nil {
+		return 0
+	}
+	return len(l.all)
+}
+
+// settle blocks until all ordering queues are empty. l may be nil.
+func (l *orderingQueues) settle() error {
+	for level := 0; l.busy(); level++ {
+		if err := l.await(level, 0); err != nil {
+			return err
+		}
+	}
+	return nil
 }

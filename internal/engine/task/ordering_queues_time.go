@@ -9,17 +9,17 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Each level has its own stream time, taken from the last entry that reached the level. Otherwise a timer downstream of
-// a concurrent operator would fire while earlier records still wait for their calls.
+// Each level of a task (see [orderingQueues]) has its own stream time, taken from the last entry that reached the
+// level. Otherwise a timer downstream of a concurrent operator would fire while earlier records still wait for their
+// calls. A tick is an entry that carries only a time.
 
 // process processes the next record of an input, and then queues a tick with the input's time.
 func (l *orderingQueues) process(in *input) (err error) {
-	t := l.t
 	for at := in.done; in.done == at && err == nil; {
-		if t.cfg.Trace == nil {
-			err = t.guarded(in, at+1)
+		if l.path.trace == nil {
+			err = l.path.guarded(in, at+1)
 		} else {
-			err = t.traced(in)
+			err = l.path.traced(in)
 		}
 	}
 	if err != nil {
@@ -34,23 +34,22 @@ func (l *orderingQueues) tick(from int, in *input, partitionTime int64) error {
 		return nil
 	}
 	e := l.spare.Get()
-	e.to, e.in, e.partitionTime, e.current.Partition = from+1, in, partitionTime, l.t.id.Partition
+	e.to, e.in, e.partitionTime, e.current.Partition = from+1, in, partitionTime, l.scope.partition
 	e.stream, e.streamTime = in.clock, in.clock.now
-	e.cause, e.instant = l.t.laterCause(), *l.t.instant
+	e.cause, e.instant = l.order.laterCause(), *l.order.instant
 	return l.send(e, from)
 }
 
 // runTick runs the punctuations and clocks that a tick makes due at its level.
 func (l *orderingQueues) runTick(tick *entry) error {
-	t := l.t
-	if err := t.punctuate(&tick.stream.levels[tick.to-1].puncts, tick.stream.now); err != nil {
+	if err := l.puncts.runDue(&tick.stream.levels[tick.to-1].puncts, tick.stream.now); err != nil {
 		return err
 	}
 	for _, c := range tick.in.later {
 		if l.levels[c.Node] != tick.to || !c.See(tick.partitionTime) {
 			continue
 		}
-		if err := t.run(c.Node, func() error { return c.Run(c.Now) }); err != nil {
+		if err := l.caller.run(c.Node, func() error { return c.Run(c.Now) }); err != nil {
 			return err
 		}
 	}
@@ -60,46 +59,34 @@ func (l *orderingQueues) runTick(tick *entry) error {
 // runTimers runs the timers of a level that are due before an entry that has just reached the level. Level 0 could not
 // know that they were due, because the records that set them were still queued.
 func (l *orderingQueues) runTimers(e *entry) (err error) {
-	t, q := l.t, &e.stream.levels[e.to-1]
-	if len(t.merge.timers) == 0 || t.cfg.Instant != nil { // an owner that sets the instant runs the timers itself
+	q := &e.stream.levels[e.to-1]
+	if len(l.timers.all) == 0 || l.wall.simulated { // an owner that sets the instant runs the timers itself
 		return nil
 	}
 	e.stream.now = q.delivered
-	current, cause, instant, before := t.current, t.cause, *t.instant, order.Key{Time: t.instant.Time}
-	if instant.Time != plan.NoTime && (t.ordered || current.Raw == nil && e.held != nil && cause.key.Time == instant.Time) {
+	current, cause, instant, before := l.scope.current, l.order.cause, *l.order.instant, order.Key{Time: l.order.instant.Time}
+	if instant.Time != plan.NoTime && (l.order.stamps || current.Raw == nil && e.held != nil && cause.key.Time == instant.Time) {
 		before = cause.key
 	}
-	for s, after := t.merge.stageOf(cause.stage), order.MinKey; err == nil; {
-		x, key := t.timerAfter(s, after)
+	for s, after := l.merge.stageOf(cause.stage), order.MinKey; err == nil; {
+		x, key := l.timers.after(s, after)
 		if x == nil || !key.Before(&before) {
 			break
 		}
 		fed := e.held == nil && slices.Contains(e.in.timers, x) || l.levels[e.node] < e.to && slices.Contains(x.upstream, e.node)
 		if after = key; fed && l.levels[x.node] == e.to {
-			err = t.runTimerBy(x, t.run)
+			err = l.timers.runBy(x, l.caller.run)
 		}
 	}
-	t.current, t.cause, *t.instant = current, cause, instant
+	l.scope.current, l.order.cause, *l.order.instant = current, cause, instant
 	e.stream.now, q.delivered = e.streamTime, max(q.delivered, e.streamTime)
 	return err
-}
-
-type heldFunc func() error
-
-func (f heldFunc) Forward() error { return f() }
-
-// runInOrder is like run, but delays fn until all earlier records have reached the level of n.
-func (t *Task) runInOrder(n *plan.Node, fn func() error) error {
-	if level := t.level(n); level > 0 {
-		return t.queues.send(t.queues.newEntry(n, level, heldFunc(fn)), 0)
-	}
-	return t.run(n, fn)
 }
 
 // atLevel wraps a wall-clock punctuation so that it sees the stream time of a level.
 func (l *orderingQueues) atLevel(level int, fn func(int64) error) func(int64) error {
 	return func(at int64) error {
-		c := l.t.stream
+		c := l.streams.running
 		defer func(was int64) { c.now = was }(c.now)
 		c.now = c.levels[level-1].now
 		return fn(at)

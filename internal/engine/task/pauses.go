@@ -9,33 +9,42 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A pauseHook belongs to an operator that stops waiting for earlier records when the input pauses. The input has not
-// paused while unprocessed records remain, in this task's inputs or upstream of its ordered inputs.
+// pauseHooks holds the work that waits for a pause in the input. An operator that sorts records, for example, stops
+// waiting for earlier ones then. The input has not paused while unprocessed records remain, either in this task or
+// upstream of its ordered inputs (see [orderedInput]).
+type pauseHooks struct {
+	all      []pauseHook
+	activeAt int64 // wall-clock time at which a record was last processed
+}
+
+// A pauseHook is the work of one operator.
 type pauseHook struct {
 	hook
 	waits func() bool
 }
 
 func (e env) AtPause(n *plan.Node, waits func() bool, run func() error) {
-	e.t.pauseHooks = append(e.t.pauseHooks, pauseHook{hook{n, run}, waits})
+	e.t.pauses.all = append(e.t.pauses.all, pauseHook{hook{n, run}, waits})
 }
 
 // WaitsForPause reports whether [Task.Pause] has something to do.
-func (t *Task) WaitsForPause() bool {
-	return slices.ContainsFunc(t.pauseHooks, func(h pauseHook) bool { return h.waits() })
+func (t *Task) WaitsForPause() bool { return t.pauses.waits() }
+
+func (ps *pauseHooks) waits() bool {
+	return slices.ContainsFunc(ps.all, func(h pauseHook) bool { return h.waits() })
 }
 
-// pauseAt returns the wall-clock time at which the input counts as paused, or Never if no operator waits for a pause.
-func (t *Task) pauseAt() int64 {
-	if !t.WaitsForPause() {
+// dueAt returns the wall-clock time at which the input counts as paused, or Never if no operator waits for a pause.
+func (ps *pauseHooks) dueAt() int64 {
+	if !ps.waits() {
 		return Never
 	}
-	return t.activeAt + plan.PauseMs
+	return ps.activeAt + plan.PauseMs
 }
 
 // pauseIfDue is called when the task has found no record to process.
 func (t *Task) pauseIfDue() error {
-	if t.cfg.Instant != nil || t.pauseAt() > t.now || t.Busy() || !t.hasPassed(t.merge.stages[0], order.MaxKey, t.merge.latest+plan.PauseMs) {
+	if t.wall.simulated || t.pauses.dueAt() > t.wall.now || t.Busy() || !t.merge.hasPassed(t.merge.stages[0], order.MaxKey, t.inputs.lastSeen+plan.PauseMs) {
 		return nil
 	}
 	return t.Pause()
@@ -44,9 +53,10 @@ func (t *Task) pauseIfDue() error {
 // Pause makes the operators do the next part of the work that waits for a pause in the input. Run calls it, unless the
 // owner merges the inputs of several tasks itself.
 func (t *Task) Pause() error {
-	t.current, t.merge.moved = plan.Current{Partition: t.id.Partition}, true
-	for _, h := range t.pauseHooks {
-		if err := t.runInOrder(h.node, h.run); err != nil {
+	t.scope.leaveRecord()
+	t.merge.moved = true
+	for _, h := range t.pauses.all {
+		if err := t.caller.runInOrder(h.node, h.run); err != nil {
 			return err
 		}
 	}

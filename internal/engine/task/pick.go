@@ -6,21 +6,33 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/internal/debug/mutant"
+	"github.com/millrace/millrace/internal/engine/order"
 )
+
+// A picker chooses the input whose records the task processes next. It takes the oldest record of all inputs, so that
+// operators such as joins see their inputs in time order.
+type picker struct {
+	heads heads // heap over the live inputs, valid during one call of [Task.Run]
+
+	inputs *Inputs
+	merge  *merge
+	timers *timerSet
+	path   *recordPath // finds the time of an input's next record
+}
 
 // pick chooses the next input and the most records to take from it. It returns nil if there are no records, or if the
 // task must wait for an input.
 //
 // A task may read hundreds of topics, so their heads are kept in a heap. Within one call of Run, only the head of the
 // input that was picked last can have changed.
-func (t *Task) pick(now int64, limit int) (*input, int, error) {
-	if len(t.merge.ordered) > 0 || len(t.merge.timers) > 0 {
-		return t.pickByKey(now, limit)
+func (pk *picker) pick(now int64, limit int) (*input, int, error) {
+	if len(pk.merge.ordered) > 0 || len(pk.timers.all) > 0 {
+		return pk.pickByKey(now, limit)
 	}
-	if len(t.live) == 1 {
-		in := t.live[0]
+	if len(pk.inputs.live) == 1 {
+		in := pk.inputs.live[0]
 		if in.done == len(in.buf)-1 && in.checksOutliers {
-			if _, _, err := t.peek(in); err != nil {
+			if _, _, err := pk.path.peek(in); err != nil {
 				return nil, 0, err
 			}
 		}
@@ -30,41 +42,41 @@ func (t *Task) pick(now int64, limit int) (*input, int, error) {
 		return in, min(limit, len(in.buf)-in.done), nil
 	}
 	ok := false
-	if len(t.heads) > 0 {
+	if len(pk.heads) > 0 {
 		var err error
-		if t.heads[0].at, ok, err = t.peek(t.live[t.heads[0].input]); err != nil {
+		if pk.heads[0].at, ok, err = pk.path.peek(pk.inputs.live[pk.heads[0].input]); err != nil {
 			return nil, 0, err
 		}
 	}
 	if ok {
-		t.heads.sink(0)
-	} else if err := t.peekAll(); err != nil || len(t.heads) == 0 || t.waits(now) {
+		pk.heads.sink(0)
+	} else if err := pk.peekAll(); err != nil || len(pk.heads) == 0 || pk.inputs.waits(now) {
 		return nil, 0, err
 	}
-	in := t.live[t.heads[0].input]
-	return in, in.until(t.heads[0].input, t.heads.second(), limit), nil
+	in := pk.inputs.live[pk.heads[0].input]
+	return in, in.until(pk.heads[0].input, pk.heads.second(), limit), nil
 }
 
 // peekAll rebuilds the heap of heads.
-func (t *Task) peekAll() error {
-	t.heads = t.heads[:0]
-	for i, in := range t.live {
-		at, ok, err := t.peek(in)
+func (pk *picker) peekAll() error {
+	pk.heads = pk.heads[:0]
+	for i, in := range pk.inputs.live {
+		at, ok, err := pk.path.peek(in)
 		if err != nil {
 			return err
 		}
 		if ok {
-			t.heads = append(t.heads, head{at, i})
+			pk.heads = append(pk.heads, head{at, i})
 		}
 	}
-	for i := len(t.heads)/2 - 1; i >= 0; i-- {
-		t.heads.sink(i)
+	for i := len(pk.heads)/2 - 1; i >= 0; i-- {
+		pk.heads.sink(i)
 	}
 	return nil
 }
 
 // until returns how many records of in come before the head of another input: at least one. index is the position of in
-// in Task.live.
+// in Inputs.live.
 func (in *input) until(index int, other head, limit int) int {
 	if in.extracts {
 		return 1
@@ -81,7 +93,7 @@ func (in *input) until(index int, other head, limit int) int {
 // A head is the time of an input's next record.
 type head struct {
 	at    int64
-	input int // index in Task.live, which breaks ties
+	input int // index in Inputs.live, which breaks ties
 }
 
 func (h head) before(other head) bool {
@@ -115,4 +127,43 @@ func (hs heads) second() head {
 		}
 	}
 	return second
+}
+
+// pickByKey is pick for a task with ordered inputs or timers: see [merge] and [timerSet]. If it runs a timer instead of
+// picking, it returns a nil input and 1.
+func (pk *picker) pickByKey(now int64, most int) (*input, int, error) {
+	m := pk.merge
+	m.blocked = false
+	for _, in := range pk.inputs.live {
+		if in.ordered == nil {
+			if _, _, err := pk.path.peek(in); err != nil {
+				return nil, 0, err
+			}
+		}
+		m.blocked = m.blocked || in.oldest() != order.Always
+	}
+	lacksRecords := pk.inputs.waits(now)
+	for _, s := range m.stages {
+		in, n := pk.merge.interrupted(s, most)
+		if in == nil && lacksRecords {
+			pk.merge.requestMore(s)
+			continue
+		}
+		var err error
+		if in == nil {
+			if in, n, err = pk.merge.pickInStage(s, most); err != nil {
+				return nil, 0, err
+			}
+		}
+		switch x, held := pk.timers.next(s, in); {
+		case x != nil:
+			return nil, 1, pk.timers.run(x)
+		case held:
+			pk.merge.announceHeads(s)
+		case in != nil:
+			return in, n, nil
+		}
+		pk.merge.requestMore(s)
+	}
+	return nil, 0, nil
 }

@@ -9,9 +9,28 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
+
+// An errorPolicy decides what happens to a record that fails in an operator. The record is retried, skipped or written
+// to a dead-letter topic, or the failure ends the task. The application chooses this with a [plan.Policy], for one
+// operator or for a processing stage: decoding, processing or producing.
+type errorPolicy struct {
+	nodes   map[int32]*plan.Node // by ID
+	skipped error                // the last failure that was skipped
+	letters deadLetters
+	panics  panics
+
+	id       assign.TaskID
+	policies *plan.Policies
+	pause    func(ms int64) error // see [Config].Pause
+	report   func(*RecordError)   // see [Config].Report
+	scope    *scope
+	streams  *streamClocks
+	drops    *DropCounts
+}
 
 // failedReason is the prefix of the drop reason for records that an error policy skips. The processing stage follows
 // it.
@@ -24,43 +43,43 @@ func (d Drop) Failed() bool { return strings.HasPrefix(d.Reason, failedReason) }
 const maxBackoff = 30 * time.Second
 
 // failed applies the error policy to a failure of n. It reports whether to try the record again.
-func (t *Task) failed(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, _ error) {
+func (ep *errorPolicy) failed(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, _ error) {
 	if e, ok := errors.AsType[*RecordError](cause); ok {
 		return false, e // a policy has already been applied
 	}
 	if errors.Is(cause, schemabinding.ErrUnavailable) {
-		return false, t.recordError(n, stage, cause) // the record itself may be valid
+		return false, ep.recordError(n, stage, cause) // the record itself may be valid
 	}
-	p := t.policyOf(n, stage)
+	p := ep.of(n, stage)
 	if try > 0 && try <= p.Retries {
-		err := t.pause(p, try)
+		err := ep.backOff(p, try)
 		if err == nil {
 			return true, nil
 		}
 		cause = errors.Join(err, cause)
 		p = &plan.Policy{}
 	}
-	e := t.recordError(n, stage, cause)
+	e := ep.recordError(n, stage, cause)
 	switch p.Action {
 	case plan.Skip:
 	case plan.DeadLetter:
-		if err := t.sendDeadLetter(p.Topic, e); err != nil {
+		if err := ep.sendDeadLetter(p.Topic, e); err != nil {
 			e.Err = errors.Join(e.Err, fmt.Errorf("write the dead letter: %w", err))
 			return false, e
 		}
 	default:
 		return false, e
 	}
-	t.noteSkipped(n, p, e)
+	ep.noteSkipped(n, p, e)
 	return false, nil
 }
 
-// policyOf returns the error policy of n, or else the application's policy for the processing stage.
-func (t *Task) policyOf(n *plan.Node, stage plan.Stage) *plan.Policy {
+// of returns the error policy of n, or else the application's policy for the processing stage.
+func (ep *errorPolicy) of(n *plan.Node, stage plan.Stage) *plan.Policy {
 	if n.Policy != nil {
 		return n.Policy
 	}
-	return &t.cfg.Policies[stage]
+	return &ep.policies[stage]
 }
 
 // LongestWait returns the total time, in ms, that a record may wait between its attempts, capped at limit.
@@ -76,23 +95,23 @@ func backoffMs(p *plan.Policy, try int) int64 {
 	return backoff.Exponential{First: time.Duration(p.BackoffMs) * time.Millisecond, Max: maxBackoff}.Delay(try).Milliseconds()
 }
 
-func (t *Task) pause(p *plan.Policy, try int) error {
-	if t.cfg.Pause == nil || p.BackoffMs <= 0 {
+func (ep *errorPolicy) backOff(p *plan.Policy, try int) error {
+	if ep.pause == nil || p.BackoffMs <= 0 {
 		return nil
 	}
-	return t.cfg.Pause(backoffMs(p, try))
+	return ep.pause(backoffMs(p, try))
 }
 
-// panicked applies the error policy to a panic in the running node, t.at. A panic is not retried, because the work
+// panicked applies the error policy to a panic in the running node. A panic is not retried, because the work
 // before it would be done twice.
-func (t *Task) panicked(v any) error {
-	n := t.nodes[t.at.Node]
-	_, err := t.failed(n, t.stageOf(n), 0, t.panics.describe(v))
+func (ep *errorPolicy) panicked(v any) error {
+	n := ep.nodes[ep.scope.at.Node]
+	_, err := ep.failed(n, failureStage(n), 0, ep.panics.describe(v))
 	return err
 }
 
-// stageOf returns the processing stage that applies when user code fails in a node.
-func (t *Task) stageOf(n *plan.Node) plan.Stage {
+// failureStage returns the processing stage that applies when user code fails in a node.
+func failureStage(n *plan.Node) plan.Stage {
 	switch n.Kind {
 	case plan.Source:
 		return plan.Decoding
@@ -104,23 +123,23 @@ func (t *Task) stageOf(n *plan.Node) plan.Stage {
 }
 
 // asRecordError adds the record and the operator to an error that no policy has handled, such as a store error.
-func (t *Task) asRecordError(err error) error {
+func (ep *errorPolicy) asRecordError(err error) error {
 	if _, ok := errors.AsType[*RecordError](err); ok {
 		return err
 	}
-	n := t.nodes[t.at.Node]
-	return t.recordError(n, t.stageOf(n), err)
+	n := ep.nodes[ep.scope.at.Node]
+	return ep.recordError(n, failureStage(n), err)
 }
 
-func (t *Task) recordError(n *plan.Node, stage plan.Stage, err error) *RecordError {
+func (ep *errorPolicy) recordError(n *plan.Node, stage plan.Stage, err error) *RecordError {
 	e := &RecordError{
-		Task: t.id, Topic: t.current.Topic, Partition: t.current.Partition, Offset: -1,
+		Task: ep.id, Topic: ep.scope.current.Topic, Partition: ep.scope.current.Partition, Offset: -1,
 		Node: Describe(n), Stage: stage, Err: err,
 	}
-	if t.current.Waited != nil {
+	if ep.scope.current.Waited != nil {
 		e.Topic = ""
-	} else if t.current.Raw != nil {
-		e.Offset = t.current.Raw.Offset
+	} else if ep.scope.current.Raw != nil {
+		e.Offset = ep.scope.current.Raw.Offset
 	}
 	return e
 }
@@ -128,13 +147,10 @@ func (t *Task) recordError(n *plan.Node, stage plan.Stage, err error) *RecordErr
 // rejectedByBroker applies the error policy for writes to a record that a broker has rejected. The input record is
 // unknown by then, so the rejected record becomes the dead letter. It may run on any goroutine; the returned function
 // must run on the task's goroutine.
-func (t *Task) rejectedByBroker(n *plan.Node, r Rejected) (then func() error, _ error) {
-	p := &t.cfg.Policies[plan.Producing]
-	if n.Policy != nil {
-		p = n.Policy
-	}
+func (ep *errorPolicy) rejectedByBroker(n *plan.Node, r Rejected) (then func() error, _ error) {
+	p := ep.of(n, plan.Producing)
 	e := &RecordError{
-		Task: t.id, Topic: r.Partition.Topic, Partition: r.Partition.Num, Offset: -1, Node: Describe(n), Stage: plan.Producing,
+		Task: ep.id, Topic: r.Partition.Topic, Partition: r.Partition.Num, Offset: -1, Node: Describe(n), Stage: plan.Producing,
 		Err: fmt.Errorf("the broker rejects the record with key %q and time %s for %s: %w", r.Record.Key[:min(len(r.Record.Key), 100)],
 			time.UnixMilli(r.Record.Timestamp).UTC().Format(time.RFC3339), r.Partition, r.Err),
 	}
@@ -143,24 +159,41 @@ func (t *Task) rejectedByBroker(n *plan.Node, r Rejected) (then func() error, _ 
 	}
 	return func() error {
 		if p.Action == plan.DeadLetter {
-			if err := t.sendRawDeadLetter(p.Topic, &r.Record, e); err != nil {
+			if err := ep.letters.send(p.Topic, &r.Record, e); err != nil {
 				e.Err = errors.Join(e.Err, fmt.Errorf("write the dead letter: %w", err))
 				return e
 			}
 		}
-		t.noteSkipped(n, p, e)
+		ep.noteSkipped(n, p, e)
 		return nil
 	}, nil
 }
 
 // noteSkipped counts and reports a record that an error policy has skipped.
-func (t *Task) noteSkipped(n *plan.Node, p *plan.Policy, e *RecordError) {
-	t.failure = e
-	t.drop(n, failedReason+e.Stage.String(), 1)
+func (ep *errorPolicy) noteSkipped(n *plan.Node, p *plan.Policy, e *RecordError) {
+	ep.skipped = e
+	ep.drops.add(n, failedReason+e.Stage.String(), 1)
 	if p.Action == plan.DeadLetter {
 		e.DeadLetter = p.Topic
 	}
-	if t.cfg.Report != nil {
-		t.cfg.Report(e)
+	if ep.report != nil {
+		ep.report(e)
 	}
+}
+
+// operatorError wraps a failure of n that belongs to no record. No error policy applies to it.
+func (ep *errorPolicy) operatorError(n *plan.Node, err error) error {
+	return &RecordError{Task: ep.id, Partition: ep.id.Partition, Offset: -1, Node: Describe(n), Stage: plan.Processing, Err: err}
+}
+
+// sendDeadLetter sends the current input record to a dead-letter topic, with the headers of KIP-1034. If there is no
+// current record, it sends an empty one.
+func (ep *errorPolicy) sendDeadLetter(topic string, e *RecordError) error {
+	raw := ep.scope.current.AsFetched()
+	if ep.scope.current.Waited != nil {
+		raw = new(ep.scope.current.Waited())
+	} else if raw == nil {
+		raw = &plan.Raw{Timestamp: max(ep.streams.running.now, 0)}
+	}
+	return ep.letters.send(topic, raw, e)
 }

@@ -15,7 +15,8 @@ type Queue interface {
 	Keys(yield func(key []byte) bool)
 }
 
-// prefetchState is the state that an input needs to tell its stores which keys come next.
+// prefetchState lets an input announce the keys of its next records to its stores. A store can then read their rows
+// from disk in one batch, instead of one at a time.
 type prefetchState struct {
 	prefetchers []statestore.Prefetcher
 	lookahead   iter.Seq[[]byte] // the method value of laterKeys, allocated once
@@ -35,15 +36,15 @@ const (
 	lookaheadMs = 200
 )
 
-// SetPrefetchQueue gives the task the queue with the next batches of a topic, so that stores can prefetch their keys in batches.
-func (t *Task) SetPrefetchQueue(topic string, q Queue) {
-	if in := t.byTopic[topic]; in.ordered == nil { // the next records of an ordered input are in its own buffer
+// SetPrefetchQueue sets the queue with the next batches of a topic, so that stores can prefetch their keys too.
+func (ins *Inputs) SetPrefetchQueue(topic string, q Queue) {
+	if in := ins.byTopic[topic]; in.ordered == nil { // the next records of an ordered input are in its own buffer
 		in.queue = q
 	}
 }
 
 // findPrefetchers collects the prefetchers of the stores that an input's records reach.
-func (t *Task) findPrefetchers(in *input) {
+func (in *input) findPrefetchers(stores map[string]statestore.Core) {
 	in.lookahead = in.laterKeys
 	var next []*plan.Node
 	var names []string
@@ -57,7 +58,7 @@ func (t *Task) findPrefetchers(in *input) {
 		}
 		seen[n], next = true, append(next, n.Children...)
 		for _, def := range n.Stores {
-			if open, ok := t.byName[def.Name]; ok && !slices.Contains(names, def.Name) {
+			if open, ok := stores[def.Name]; ok && !slices.Contains(names, def.Name) {
 				in.prefetchers, names = append(in.prefetchers, prefetchersOf(def, open)...), append(names, def.Name)
 			}
 		}
@@ -76,18 +77,18 @@ func prefetchersOf(def *plan.Store, open statestore.Core) []statestore.Prefetche
 }
 
 // prefetch passes the keys of the next records to the input's stores.
-func (t *Task) prefetch(in *input) {
+func (rp *recordPath) prefetch(in *input) {
 	in.prefetched = len(in.buf)
 	if len(in.prefetchers) == 0 || len(in.buf)-in.done < prefetchRecords/8 {
 		return
 	}
 	in.prefetched = min(in.prefetched, in.done+prefetchRecords)
-	keys := t.prefetchKeys[:in.prefetched-in.done]
+	keys := rp.prefetchKeys[:in.prefetched-in.done]
 	for i := range keys {
 		keys[i] = in.buf[in.done+i].Key
 	}
-	if took := t.now - in.since; took >= lookaheadMs {
-		in.since, in.hinted, in.before = t.now, 0, in.hinted*lookaheadMs/took
+	if took := rp.wall.now - in.since; took >= lookaheadMs {
+		in.since, in.hinted, in.before = rp.wall.now, 0, in.hinted*lookaheadMs/took
 	}
 	in.hinted += int64(len(keys))
 	for _, warm := range in.prefetchers {

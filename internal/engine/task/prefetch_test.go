@@ -30,13 +30,13 @@ func (n numbersFrom) Keys(yield func([]byte) bool) {
 func TestAStoreSeesAsFarAsTheTaskComesInItsForesight(t *testing.T) {
 	for msPerHint, later := range map[int64]int{10: 20 * prefetchRecords, 100: 2 * prefetchRecords, 5000: prefetchRecords} {
 		var store greedy
-		tk, in := &Task{}, &input{}
+		path, in := &recordPath{wall: &wallClock{}}, &input{}
 		for i := range 50 * prefetchRecords {
 			in.buf = append(in.buf, plan.Raw{Key: []byte(strconv.Itoa(i))})
 		}
 		in.prefetchers, in.lookahead, in.queue = append(in.prefetchers, store.warm), in.laterKeys, numbersFrom(len(in.buf))
-		for ; in.done < len(in.buf); in.done, tk.now = in.prefetched, tk.now+msPerHint {
-			tk.prefetch(in)
+		for ; in.done < len(in.buf); in.done, path.wall.now = in.prefetched, path.wall.now+msPerHint {
+			path.prefetch(in)
 			for i, key := range store.keys {
 				if string(key) != strconv.Itoa(in.done+i) {
 					t.Fatalf("key %d after record %d is %s", i, in.done, key)

@@ -6,9 +6,23 @@ import (
 	"cmp"
 	"container/heap"
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/internal/plan"
 )
+
+// A punctuator runs punctuations: functions that operators have scheduled to run periodically, by stream time or by
+// wall-clock time. The punctuations by stream time are kept in the [streamClock] that they follow.
+type punctuator struct {
+	byWall   punctuations
+	building bool // the task's operators are being built
+
+	wall    *wallClock
+	streams *streamClocks
+	caller  *caller
+	chunks  *chunker
+	queues  *orderingQueues // may be nil
+}
 
 // Never is the due time when nothing is scheduled.
 const Never int64 = math.MaxInt64
@@ -90,21 +104,22 @@ func (x *punctuation) after(now int64) int64 {
 	return x.due + ((now-x.due)/x.every+1)*x.every
 }
 
-func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (cancel func()) {
-	clock, x := t.punctuationsFor(n), &punctuation{node: n, every: max(s.Every, 1), run: fn, due: s.Start}
+// schedule adds a punctuation for an operator.
+func (pu *punctuator) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (cancel func()) {
+	clock, x := pu.heapOf(n), &punctuation{node: n, every: max(s.Every, 1), run: fn, due: s.Start}
 	switch {
 	case s.Wall:
-		clock = &t.wallPuncts
+		clock = &pu.byWall
 		if s.Start == plan.NoTime {
-			x.due = t.now + x.every
+			x.due = pu.wall.now + x.every
 		}
 	case s.Start == plan.NoTime:
 		x.due = 0
 	}
-	if level := t.level(n); level > 0 && s.Wall {
-		x.run = t.queues.atLevel(level, fn)
+	if level := pu.queues.level(n); level > 0 && s.Wall {
+		x.run = pu.queues.atLevel(level, fn)
 	}
-	if c := t.streamOf(n); !s.Wall && t.building && c.now != plan.NoTime {
+	if c := pu.streams.of(n); !s.Wall && pu.building && c.now != plan.NoTime {
 		x.due = x.after(Earlier(c.now, c.punctuated)) // earlier points ran before the task was restored
 	}
 	x.seq = clock.seq
@@ -116,10 +131,10 @@ func (t *Task) schedule(n *plan.Node, s plan.Schedule, fn func(int64) error) (ca
 	}
 }
 
-// punctuate runs the punctuations that are due.
-func (t *Task) punctuate(clock *punctuations, now int64) error {
-	for len(clock.list) > 0 && clock.due <= now && !t.Unfinished() {
-		if err := t.fire(clock, clock.list[0], now); err != nil {
+// runDue runs the punctuations that are due.
+func (pu *punctuator) runDue(clock *punctuations, now int64) error {
+	for len(clock.list) > 0 && clock.due <= now && !pu.chunks.pending {
+		if err := pu.fire(clock, clock.list[0], now); err != nil {
 			return err
 		}
 	}
@@ -127,13 +142,13 @@ func (t *Task) punctuate(clock *punctuations, now int64) error {
 }
 
 // fire runs one punctuation, and schedules its next run.
-func (t *Task) fire(clock *punctuations, x *punctuation, now int64) error {
+func (pu *punctuator) fire(clock *punctuations, x *punctuation, now int64) error {
 	clock.remove(x)
-	if clock == &t.wallPuncts { // no chunks in stream-time punctuations: a restart could not tell which of them have run
-		t.chunks.called = x.node
+	if clock == &pu.byWall { // no chunks in stream-time punctuations: a restart could not tell which of them have run
+		pu.chunks.called = x.node
 	}
-	err := t.run(x.node, func() error { return x.run(now) })
-	t.chunks.called = nil
+	err := pu.caller.run(x.node, func() error { return x.run(now) })
+	pu.chunks.called = nil
 	if !x.cancelled {
 		x.due = x.after(now)
 		clock.add(x)
@@ -144,13 +159,13 @@ func (t *Task) fire(clock *punctuations, x *punctuation, now int64) error {
 // Punctuate gives the task the wall-clock time, in ms since the Unix epoch, and runs the wall-clock punctuations that
 // are due. ran reports whether any was due.
 func (t *Task) Punctuate(now int64) (ran bool, err error) {
-	t.setWallTime(now)
-	if t.NextWall() > t.now {
+	t.wall.set(now)
+	if t.NextWall() > t.wall.now {
 		return false, nil
 	}
-	t.current = plan.Current{Partition: t.id.Partition}
+	t.scope.leaveRecord()
 	t.BeginChunk()
-	return true, t.punctuate(&t.wallPuncts, t.now)
+	return true, t.puncts.runDue(&t.puncts.byWall, t.wall.now)
 }
 
 // NextWall is when Punctuate has something to run, in ms since the Unix epoch.
@@ -158,22 +173,30 @@ func (t *Task) NextWall() int64 {
 	if t.blocked() {
 		return Never
 	}
-	return t.wallPuncts.next()
+	return t.puncts.byWall.next()
 }
 
-// run calls a function of a node outside of a record. A panic is attributed to that node.
-func (t *Task) run(n *plan.Node, fn func() error) (err error) {
-	t.at.Resume(int32(n.ID))
-	stream := t.stream
-	t.stream = t.streamOf(n)
-	defer func() {
-		if v := recover(); v != nil {
-			err = t.panicked(v)
+// listOf returns the stream-time punctuations of an operator, earliest first.
+func (pu *punctuator) listOf(n *plan.Node) []*punctuation {
+	list := slices.DeleteFunc(slices.Clone(pu.heapOf(n).list), func(x *punctuation) bool { return x.node != n })
+	slices.SortFunc(list, (*punctuation).compare)
+	return list
+}
+
+// heapOf returns the punctuations of the stream time that an operator sees.
+func (pu *punctuator) heapOf(n *plan.Node) *punctuations {
+	if level := pu.queues.level(n); level > 0 {
+		return &pu.streams.of(n).levels[level-1].puncts
+	}
+	return &pu.streams.of(n).puncts
+}
+
+// runStreams runs the due stream-time punctuations of level 0.
+func (pu *punctuator) runStreams() error {
+	for _, c := range pu.streams.all {
+		if err := pu.runDue(&c.puncts, c.now); err != nil {
+			return err
 		}
-		t.stream = stream
-	}()
-	if err := fn(); err != nil {
-		return t.asRecordError(err)
 	}
 	return nil
 }

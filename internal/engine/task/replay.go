@@ -5,72 +5,88 @@ package task
 import (
 	"errors"
 	"fmt"
-	"reflect"
-	"slices"
-	"strings"
 
+	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/plan"
 )
 
 // ErrNoReplay is wrapped by errors for a dead letter that cannot be processed again.
 var ErrNoReplay = errors.New("the dead letter can't be replayed")
 
+// A replayer processes dead letters again: records that failed earlier and were written to a dead-letter topic. For
+// each letter it builds a copy of the operators between the source and the operator that failed.
+type replayer struct {
+	env          plan.Env // for building the copies
+	id           assign.TaskID
+	interceptors []Interceptor
+	graph        *graph
+	scope        *scope
+	order        *eventOrder
+	inputs       *Inputs
+	keys         *keyChecks
+	sinks        *sinks
+	policy       *errorPolicy
+	queues       *orderingQueues // may be nil
+}
+
 // Replay processes a dead letter again. Only the operators on the path from the source to the failed operator, and the
 // operators downstream of the failed one, receive the record. Event time does not advance. If the record fails again,
 // the same error policies apply. The task must be neither [Task.Sealing] nor [Task.Unfinished].
-func (t *Task) Replay(l Letter) error {
-	n, err := t.findOperator(l.Step)
+func (t *Task) Replay(l Letter) error { return t.replayer.replay(l) }
+
+func (re *replayer) replay(l Letter) error {
+	n, err := re.graph.findOperator(l.Step)
 	if err != nil {
 		return err
 	}
 	if n.Kind == plan.Sink && l.Record.Offset < 0 {
 		r := &l.Record
-		return t.sinkOutput(n, l.From.Topic, l.From.Num)(r.Key, r.Value, r.Timestamp, r.Headers)
+		return re.sinks.open(n, l.From.Topic, l.From.Num)(r.Key, r.Value, r.Timestamp, r.Headers)
 	}
-	in, source, err := t.inputTo(n, l.From.Topic)
+	in, source, err := re.inputTo(n, l.From.Topic)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoReplay, err)
 	}
-	for _, c := range t.keyChecks {
+	for _, c := range re.keys.all {
 		if c.node == source && c.topic == l.From.Topic {
 			in = c.guard(in)
 		}
 	}
-	if err := t.settle(); err != nil { // the dead letter must not overtake queued records
+	if err := re.queues.settle(); err != nil { // the dead letter must not overtake queued records
 		return err
 	}
-	if err := t.rerun(in, source, l); err != nil {
+	if err := re.rerun(in, source, l); err != nil {
 		return err
 	}
-	return t.settle()
+	return re.queues.settle()
 }
 
 // rerun runs a dead letter through an input that was built for it.
-func (t *Task) rerun(in plan.Input, source *plan.Node, l Letter) (err error) {
-	t.current = plan.Current{Topic: l.From.Topic, Partition: l.From.Num, Raw: &l.Record, Again: true}
-	if r := t.newReadChain(source, l.From.Topic); r != nil {
-		t.current.Fetched = []plan.Raw{l.Record}
-		l.Record, in = r.intercept(t.current.Fetched)[0], r.guard(in)
+func (re *replayer) rerun(in plan.Input, source *plan.Node, l Letter) (err error) {
+	re.scope.current = plan.Current{Topic: l.From.Topic, Partition: l.From.Num, Raw: &l.Record, Again: true}
+	if r := newReadChain(re.interceptors, &re.policy.panics, re.id.Partition, source, l.From.Topic); r != nil {
+		re.scope.current.Fetched = []plan.Raw{l.Record}
+		l.Record, in = r.intercept(re.scope.current.Fetched)[0], r.guard(in)
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			err = t.panicked(v)
+			err = re.policy.panicked(v)
 		}
-		t.current = plan.Current{Partition: t.id.Partition}
+		re.scope.leaveRecord()
 	}()
-	defer t.leaveOrder()()
-	t.at.Resume(int32(source.ID))
+	defer re.order.leave()()
+	re.scope.at.Resume(int32(source.ID))
 	before := plan.PartitionTime{Event: -1, Stamp: -1}
-	if own := t.byTopic[l.From.Topic]; own != nil {
+	if own := re.inputs.byTopic[l.From.Topic]; own != nil {
 		before = own.partitionTime()
 	}
 	if _, err := in.Decode(&l.Record, before); err != nil {
-		_, err = t.failed(source, plan.Decoding, 0, err)
+		_, err = re.policy.failed(source, plan.Decoding, 0, err)
 		return err
 	}
-	t.at.Enter(int32(source.ID))
+	re.scope.at.Enter(int32(source.ID))
 	if err := in.Run(); err != nil {
-		return t.asRecordError(err)
+		return re.policy.asRecordError(err)
 	}
 	return nil
 }
@@ -80,42 +96,15 @@ func Describes(description string, n *plan.Node) bool {
 	return plan.WithoutTopology(description) == plan.WithoutTopology(Describe(n))
 }
 
-// findOperator finds an operator by its description. If none matches exactly, it ignores the source location, which may
-// have changed in another version of the program.
-func (t *Task) findOperator(description string) (*plan.Node, error) {
-	var found []*plan.Node
-	for _, same := range []func(n *plan.Node) bool{
-		func(n *plan.Node) bool { return Describes(description, n) },
-		func(n *plan.Node) bool {
-			unplaced := *n
-			unplaced.Site = ""
-			return Describe(&unplaced) == description[:max(0, strings.LastIndex(description, " at "))]
-		},
-	} {
-		for _, n := range t.cfg.Sub.Nodes {
-			if same(n) {
-				found = append(found, n)
-			}
-		}
-		if len(found) == 1 {
-			return found[0], nil
-		}
-		if len(found) > 1 {
-			return nil, fmt.Errorf("%w: several operators match %s", ErrNoReplay, description)
-		}
-	}
-	return nil, fmt.Errorf("%w: the program has no operator %s any more", ErrNoReplay, description)
-}
-
 // inputTo builds an input whose records follow only the path to n.
-func (t *Task) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.Node, err error) {
-	path, err := t.pathTo(n, topic)
+func (re *replayer) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.Node, err error) {
+	path, err := re.graph.pathTo(n, topic)
 	if err != nil {
 		return in, nil, err
 	}
 	lasting := false
-	env := replayEnv{env{t}, &lasting}
-	next := t.entries[n]
+	env := replayEnv{re.env, &lasting}
+	next := re.graph.entries[n]
 	for i := len(path) - 2; i > 0; i-- {
 		step := path[i]
 		if len(step.Stores) > 0 {
@@ -124,14 +113,14 @@ func (t *Task) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.
 		if step.Op == "peek" { // it has already seen the record
 			continue
 		}
-		if next, err = step.Make(env, t.only(step, path[i+1:], next)); err != nil {
+		if next, err = step.Make(env, re.graph.only(step, path[i+1:], next)); err != nil {
 			return in, nil, fmt.Errorf("%s: %w", Describe(step), err)
 		}
 	}
 	source = path[0]
-	outs := t.outs[source]
+	outs := re.graph.outs[source]
 	if len(path) > 1 {
-		outs = t.only(source, path[1:], next)
+		outs = re.graph.only(source, path[1:], next)
 	}
 	if in, err = source.Input(env, outs); err == nil && lasting {
 		err = errors.New("an operator upstream of the one that failed keeps timers, and has the record already")
@@ -139,49 +128,9 @@ func (t *Task) inputTo(n *plan.Node, topic string) (in plan.Input, source *plan.
 	return in, source, err
 }
 
-// only returns edges for the children of a node that discard everything, except the edge to the next node of a path.
-func (t *Task) only(step *plan.Node, path []*plan.Node, next any) []any {
-	outs := make([]any, len(step.Children))
-	for i, c := range step.Children {
-		if outs[i] = next; c != path[0] {
-			entry := reflect.TypeOf(t.entries[c])
-			outs[i] = reflect.MakeFunc(entry, func([]reflect.Value) []reflect.Value { return []reflect.Value{reflect.Zero(entry.Out(0))} }).Interface()
-		}
-	}
-	return outs
-}
-
-// pathTo returns the nodes from the source of a topic to n, both included.
-func (t *Task) pathTo(n *plan.Node, topic string) ([]*plan.Node, error) {
-	var paths [][]*plan.Node
-	var walk func(path []*plan.Node)
-	walk = func(path []*plan.Node) {
-		at := path[len(path)-1]
-		if at == n {
-			paths = append(paths, slices.Clone(path))
-			return
-		}
-		for _, c := range at.Children {
-			walk(append(path, c))
-		}
-	}
-	for _, s := range t.cfg.Sub.Sources {
-		if s.Reads(topic) {
-			walk([]*plan.Node{s})
-		}
-	}
-	switch len(paths) {
-	case 0:
-		return nil, fmt.Errorf("records of %s do not reach %s", topic, Describe(n))
-	case 1:
-		return paths[0], nil
-	}
-	return nil, fmt.Errorf("records of %s reach %s by several paths", topic, Describe(n))
-}
-
 // replayEnv detects operators that register callbacks which outlive a record.
 type replayEnv struct {
-	env
+	plan.Env
 	lasting *bool
 }
 

@@ -11,6 +11,13 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
+// topicOutputs opens outputs that reject a record if it is older than the retention of its topic.
+type topicOutputs struct {
+	out         Outputs
+	retentionOf RetentionOf // nil: records of any age are written
+	wall        *wallClock
+}
+
 // ErrExpiredResult reports a result that is older than the retention of its topic. The broker could delete it before
 // anyone reads it.
 var ErrExpiredResult = errors.New("a result is older than the retention of its topic, which would delete it at once")
@@ -31,28 +38,28 @@ type RetentionOf = func(topic string, wait bool) (r Retention, known bool, err e
 // minRetentionMs is the age up to which a record is written without waiting to learn the retention of its topic.
 const minRetentionMs = 60_000
 
-// output opens an output that fails for a record older than its topic's retention. No error policy applies, because the
+// open opens an output that fails for a record older than its topic's retention. No error policy applies, because the
 // topic's configuration is at fault, not the record.
-func (t *Task) output(outputs SinkOutputs, to Destination) plan.Output {
+func (op *topicOutputs) open(outputs SinkOutputs, to Destination) plan.Output {
 	out := outputs.OutputOf(to)
-	if t.cfg.Retention == nil {
+	if op.retentionOf == nil {
 		return out
 	}
-	retention, known, _ := t.cfg.Retention(to.Topic, false) // only waiting can fail
+	retention, known, _ := op.retentionOf(to.Topic, false) // only waiting can fail
 	if !known {
 		retention.Ms = minRetentionMs
 	} else if retention.Ms == Unlimited {
 		return out
 	}
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		if !known && t.now-timestamp > retention.Ms {
-			found, _, err := t.cfg.Retention(to.Topic, true)
+		if !known && op.wall.now-timestamp > retention.Ms {
+			found, _, err := op.retentionOf(to.Topic, true)
 			if err != nil {
 				return fmt.Errorf("read the retention of topic %q: %w", to.Topic, err)
 			}
 			retention, known = found, true
 		}
-		if t.now-timestamp > retention.Ms {
+		if op.wall.now-timestamp > retention.Ms {
 			return retention.expired(to.Topic, timestamp)
 		}
 		return out(key, value, timestamp, headers)

@@ -10,9 +10,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// retiming tracks where a task is retimed, meaning that an operator has chosen a timestamp of its own (see
-// [plan.Instant.Retimed]). Each stage has its own flag, because a higher stage can run ahead by the whole consumer lag.
-// So does each level, because it sees records later than the level before it.
+// retiming tracks where a task is retimed: where an operator has given a record a timestamp of its own choice (see
+// [plan.Instant.Retimed]). From then on, operators downstream cannot assume that timestamps follow the order of the
+// sources. A time rule that makes this assumption is called provisional.
+//
+// Each [stage] has its own flag, because a higher stage can run ahead by the whole consumer lag. So does each level
+// (see [orderingQueues]), because it sees records later than the level before it.
 type retiming struct {
 	stages []retimedStage // by stage number; nil: no time rule of the task depends on retiming
 	level  int            // the level that is running
@@ -31,30 +34,27 @@ func retimedName(stage int) string {
 	return fmt.Sprint("retimed at stage ", stage)
 }
 
-// watchRetiming makes a task with a provisional time rule commit whether it is retimed. A task that has run before
+// watch makes a task with a provisional time rule commit whether it is retimed. A task that has run before
 // without committing the flag is assumed to be retimed.
-func (t *Task) watchRetiming(nodes []*plan.Node) {
+func (r *retiming) watch(sub *plan.Sub, saved *savedTimes, levels int, streamTime int64) {
 	depends := func(n *plan.Node) bool {
-		return t.cfg.Sub.TimeRule(n).Provisional && (n.HasWatermark() || n.Expires || t.cfg.Sub.Hop(n.Topic) != nil)
+		return sub.TimeRule(n).Provisional && (n.HasWatermark() || n.Expires || sub.Hop(n.Topic) != nil)
 	}
-	if !slices.ContainsFunc(nodes, depends) {
+	if !slices.ContainsFunc(sub.Nodes, depends) {
 		return
 	}
-	stages, levels := 1, 1
-	for _, n := range t.cfg.Sub.Sources {
-		stages = max(stages, t.cfg.Sub.StageAt(n)+1)
+	stages := 1
+	for _, n := range sub.Sources {
+		stages = max(stages, sub.StageAt(n)+1)
 	}
-	if t.queues != nil {
-		levels += len(t.queues.all)
-	}
-	hasRun := !t.fresh && (!t.resumed || t.StreamTime() != plan.NoTime)
+	hasRun := !saved.fresh && (!saved.resumed || streamTime != plan.NoTime)
 	for stage := range stages {
-		_, known := t.committedTimes[HashName(retimedName(stage))]
-		committed := t.observed(retimedName(stage))
+		_, known := saved.committed[HashName(retimedName(stage))]
+		committed := saved.observed(retimedName(stage))
 		if hasRun && !known {
 			*committed = 0
 		}
-		t.retiming.stages = append(t.retiming.stages, retimedStage{committed, slices.Repeat([]bool{*committed != plan.NoTime}, levels)})
+		r.stages = append(r.stages, retimedStage{committed, slices.Repeat([]bool{*committed != plan.NoTime}, levels)})
 	}
 }
 
@@ -74,14 +74,14 @@ func (r *retiming) note(stage int) bool {
 
 // retime marks the running level of a stage as retimed. Provisional clocks then follow the partition times of their
 // inputs, as they would after a restart.
-func (t *Task) retime(stage int) {
-	if !t.retiming.note(stage) {
+func (eo *eventOrder) retime(stage int) {
+	if !eo.retiming.note(stage) {
 		return
 	}
-	t.instant.Retimed = true
-	for _, in := range t.inputs {
+	eo.instant.Retimed = true
+	for _, in := range eo.inputs.all {
 		for _, c := range in.clocks {
-			if c.Provisional && in.stage.number == stage && t.retiming.retimed(stage, 0) {
+			if c.Provisional && in.stage.number == stage && eo.retiming.retimed(stage, 0) {
 				c.Now = max(c.Now, in.time)
 			}
 		}

@@ -41,7 +41,8 @@ func (t *Task) Retries() map[string]RetryCounts {
 	return all
 }
 
-// retries implements [plan.Retries].
+// retries implements [plan.Retries]. It serves an operator that puts failed records into a store, and tries them again
+// after a delay while other keys go on.
 type retries struct {
 	t                  *Task
 	node               *plan.Node
@@ -59,15 +60,15 @@ func (r *retries) Waiting(records int) { r.waiting.Store(int64(records)) }
 func (r *retries) Postponed(cause error, wait time.Duration) {
 	r.postponed.Add(1)
 	if report := r.t.cfg.Retrying.Report; report != nil {
-		report(r.t.recordError(r.node, plan.Processing, cause), wait)
+		report(r.t.policy.recordError(r.node, plan.Processing, cause), wait)
 	}
 }
 
-func (r *retries) EnterAnew() (leave func()) { return r.t.leaveOrder() }
+func (r *retries) EnterAnew() (leave func()) { return r.t.order.leave() }
 
 func (r *retries) Overdue() bool {
 	overdue := r.t.cfg.Retrying.Overdue
-	return r.t.blocked() || overdue != nil && overdue(r.t.now)
+	return r.t.blocked() || overdue != nil && overdue(r.t.wall.now)
 }
 
 func (r *retries) MaxRow(store string) int {

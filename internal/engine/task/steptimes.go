@@ -78,7 +78,7 @@ func (s *StepTimes) Of(n *plan.Node) StepTime {
 	return StepTime{Describe(n), t.records.Load(), time.Duration(t.ns.Load())}
 }
 
-// A stopwatch times records of one task.
+// A stopwatch measures how long a sample of the records of one task takes in each operator.
 type stopwatch struct {
 	times *StepTimes
 	at    *plan.At
@@ -150,19 +150,19 @@ func (w *stopwatch) stop() {
 
 // drainTimed is like drain, but times one of the records if a sample is due. If a task has several inputs and a source
 // extracts the time from the decoded record, decoding is not timed, because it happens earlier, in the merge.
-func (t *Task) drainTimed(in *input, n int) error {
-	i := in.done + t.watch.choose(n-in.done, t.now)
+func (rp *recordPath) drainTimed(in *input, n int) error {
+	i := in.done + rp.watch.choose(n-in.done, rp.wall.now)
 	if i >= n {
-		return t.drain(in, n)
+		return rp.drain(in, n)
 	}
-	if err := t.drain(in, i); err != nil {
+	if err := rp.drain(in, i); err != nil {
 		return err
 	}
-	t.watch.start(int32(in.sources[0].node.ID), t.records)
-	err := t.drain(in, i+1)
-	t.watch.stop()
+	rp.watch.start(int32(in.sources[0].node.ID), rp.count)
+	err := rp.drain(in, i+1)
+	rp.watch.stop()
 	if err != nil || i+1 == n {
 		return err
 	}
-	return t.drain(in, n)
+	return rp.drain(in, n)
 }

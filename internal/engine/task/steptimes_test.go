@@ -50,7 +50,7 @@ func TestTimedRecordsStandForAll(t *testing.T) {
 			}
 			for tk.Records() < each {
 				for name, n := range map[string]int{"many": c.many, "few": c.few} {
-					if tk.Input(name).Pending() == 0 {
+					if tk.Inputs().Of(name).Pending() == 0 {
 						offer(name, n)
 					}
 				}

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A Form is the format fingerprint of a store, as committed with the offsets. It reveals a format change even if no
-// local copy of the store is left to compare with.
+// A Form is a fingerprint of how a store encodes its rows. It is committed with the offsets, and so reveals a format
+// change even if no local copy of the store is left to compare with.
 type Form struct {
 	Hash     int64
 	Upgrades int64

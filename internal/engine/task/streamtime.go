@@ -8,9 +8,17 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A streamClock holds a stream time and the punctuations that follow it. A task has one for each stage whose operators
-// use stream time, because a higher stage can run ahead by the whole consumer lag. Each input commits the time of its
-// clock.
+// streamClocks holds the stream time of a task: the highest timestamp of the records that it has processed.
+//
+// Most tasks have one stream time. A task with several stages (see [stage]) has one for each stage that uses it,
+// because a higher stage can run ahead by the whole consumer lag.
+type streamClocks struct {
+	all     []*streamClock              // the lowest stage first
+	byNode  map[*plan.Node]*streamClock // nil: there is only one
+	running *streamClock                // for the current record or call
+}
+
+// A streamClock holds one stream time and the punctuations that follow it. Each input commits the time of its clock.
 type streamClock struct {
 	stage      int
 	now        int64 // stream time of the running level
@@ -19,69 +27,61 @@ type streamClock struct {
 	levels     []levelClock // for the levels from 1 on
 }
 
-// A levelClock is the part of a streamClock for the level after one ordering queue.
+// A levelClock is the part of a streamClock for the operators after one of the [orderingQueues].
 type levelClock struct {
 	now       int64
 	delivered int64 // stream time before the current entry
 	puncts    punctuations
 }
 
-// planStreamClocks gives each node its clock.
-func (t *Task) planStreamClocks() {
-	stages := t.cfg.Sub.StreamTimeStages()
+// init gives each node its clock.
+func (sc *streamClocks) init(sub *plan.Sub) {
+	stages := sub.StreamTimeStages()
 	if len(stages) == 0 {
 		stages = []int{0}
 	}
 	for _, stage := range stages {
-		t.streams = append(t.streams, &streamClock{stage: stage, now: plan.NoTime, punctuated: plan.NoTime})
+		sc.all = append(sc.all, &streamClock{stage: stage, now: plan.NoTime, punctuated: plan.NoTime})
 	}
-	if t.stream = t.streams[0]; len(stages) > 1 {
-		t.streamByNode = map[*plan.Node]*streamClock{}
-		for _, n := range t.cfg.Sub.Nodes {
-			t.streamByNode[n] = t.streamAt(t.cfg.Sub.StageAt(n))
+	if sc.running = sc.all[0]; len(stages) > 1 {
+		sc.byNode = map[*plan.Node]*streamClock{}
+		for _, n := range sub.Nodes {
+			sc.byNode[n] = sc.at(sub.StageAt(n))
 		}
 	}
 }
 
-// streamAt returns the clock of a stage. A stage without a clock uses the next higher stage's clock, or else the
+// at returns the clock of a stage. A stage without a clock uses the next higher stage's clock, or else the
 // highest.
-func (t *Task) streamAt(stage int) *streamClock {
-	if i := slices.IndexFunc(t.streams, func(c *streamClock) bool { return c.stage >= stage }); i >= 0 {
-		return t.streams[i]
+func (sc *streamClocks) at(stage int) *streamClock {
+	if i := slices.IndexFunc(sc.all, func(c *streamClock) bool { return c.stage >= stage }); i >= 0 {
+		return sc.all[i]
 	}
-	return t.streams[len(t.streams)-1]
+	return sc.all[len(sc.all)-1]
 }
 
-func (t *Task) streamOf(n *plan.Node) *streamClock {
-	if t.streamByNode == nil {
-		return t.stream
+// of returns the clock of a node.
+func (sc *streamClocks) of(n *plan.Node) *streamClock {
+	if sc.byNode == nil {
+		return sc.running
 	}
-	return t.streamByNode[n]
+	return sc.byNode[n]
 }
 
 // StreamTime is the highest time of the records that the task has seen, or NoTime.
-func (t *Task) StreamTime() int64 {
+func (t *Task) StreamTime() int64 { return t.streams.highest() }
+
+func (sc *streamClocks) highest() int64 {
 	at := plan.NoTime
-	for _, c := range t.streams {
+	for _, c := range sc.all {
 		at = max(at, c.now)
 	}
 	return at
 }
 
-// punctuationsFor returns the punctuations of the stream time that an operator sees.
-func (t *Task) punctuationsFor(n *plan.Node) *punctuations {
-	if level := t.level(n); level > 0 {
-		return &t.streamOf(n).levels[level-1].puncts
+// addLevels gives each clock n further levels, which start at the clock's present time.
+func (sc *streamClocks) addLevels(n int) {
+	for _, c := range sc.all {
+		c.levels = slices.Repeat([]levelClock{{now: c.now, delivered: c.now}}, n)
 	}
-	return &t.streamOf(n).puncts
-}
-
-// punctuateStreams runs the due stream-time punctuations of level 0.
-func (t *Task) punctuateStreams() error {
-	for _, c := range t.streams {
-		if err := t.punctuate(&c.puncts, c.now); err != nil {
-			return err
-		}
-	}
-	return nil
 }

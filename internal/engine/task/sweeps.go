@@ -3,9 +3,28 @@
 package task
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 )
+
+// A sweeper drops old versions of the rows of tables. A task keeps such versions if the [stage] that writes a table
+// runs ahead of the stage that reads it. The reader must see each row as it was at the reader's own position in
+// event-time order (see [eventOrder]).
+type sweeper struct {
+	all []*sweep
+
+	sub    *plan.Sub
+	scope  *scope
+	wall   *wallClock
+	order  *eventOrder
+	inputs *Inputs
+	merge  *merge
+	caller *caller
+	queues *orderingQueues // may be nil
+}
 
 // sweepEvery is the least time, in ms, between the starts of two passes of a sweep.
 const sweepEvery = 1000
@@ -27,45 +46,46 @@ type sweep struct {
 }
 
 func (e env) AppendTurn(dst []byte) []byte {
-	if !e.t.ordered {
+	if !e.t.order.stamps {
 		return dst
 	}
-	return e.t.noteSweepKey().AppendSorted(dst)
+	return e.t.sweeps.noteKey().AppendSorted(dst)
 }
 
-// noteSweepKey returns the order key of the current record, and notes that rows may be retained under that key.
-func (t *Task) noteSweepKey() *order.Key {
-	key := t.causeKey()
-	for _, s := range t.merge.sweeps {
+// noteKey returns the order key of the current record, and notes that rows may be retained under that key.
+func (sw *sweeper) noteKey() *order.Key {
+	key := sw.order.causeKey()
+	for _, s := range sw.all {
 		s.highest = order.Higher(s.highest, *key)
 	}
 	return key
 }
 
 func (e env) AfterTurns(n *plan.Node, run func([]byte) (bool, error)) {
-	if e.t.ordered {
-		e.t.addSweep(n, func(turn *order.Key) (bool, error) { return run(turn.AppendSorted(nil)) })
+	if e.t.order.stamps {
+		e.t.sweeps.add(n, func(turn *order.Key) (bool, error) { return run(turn.AppendSorted(nil)) })
 	}
 }
 
-func (t *Task) addSweep(reader *plan.Node, run func(*order.Key) (bool, error)) {
-	t.merge.sweeps = append(t.merge.sweeps, &sweep{node: reader, stage: t.merge.stageOf(t.cfg.Sub.StageAt(reader)), run: run, highest: t.cause.key})
+func (sw *sweeper) add(reader *plan.Node, run func(*order.Key) (bool, error)) {
+	sw.all = append(sw.all, &sweep{node: reader, stage: sw.merge.stageOf(sw.sub.StageAt(reader)), run: run, highest: sw.order.cause.key})
 }
 
 func (s *sweep) hasRows() bool { return s.pending || s.highest != order.MinKey }
 
-// runSweeps runs the next part of each pass that is due. The inputs must have been peeked at.
-func (t *Task) runSweeps() error {
-	for _, s := range t.merge.sweeps {
-		if !s.pending && s.hasRows() && t.now >= s.notYet {
-			s.pending, s.goal, s.seen = true, s.highest, t.merge.latest
-			s.highest, s.notYet = order.MinKey, t.now+sweepEvery
+// runDue runs the next part of each pass that is due. The inputs must have been peeked at.
+func (sw *sweeper) runDue() error {
+	for _, s := range sw.all {
+		if !s.pending && s.hasRows() && sw.wall.now >= s.notYet {
+			s.pending, s.goal, s.seen = true, s.highest, sw.inputs.lastSeen
+			s.highest, s.notYet = order.MinKey, sw.wall.now+sweepEvery
 		}
-		if !s.pending || t.Busy() || !t.hasPassed(s.stage, s.goal, s.seen) {
+		if !s.pending || sw.queues.busy() || !sw.merge.hasPassed(s.stage, s.goal, s.seen) {
 			continue
 		}
-		t.current, t.merge.moved = plan.Current{Partition: t.id.Partition}, true
-		err := t.run(s.node, func() error {
+		sw.scope.leaveRecord()
+		sw.merge.moved = true
+		err := sw.caller.run(s.node, func() error {
 			ended, err := s.run(&s.goal)
 			s.pending = !ended
 			return err
@@ -75,4 +95,27 @@ func (t *Task) runSweeps() error {
 		}
 	}
 	return nil
+}
+
+// limitStores keeps the rows of stores from expiring too early. The time of a store is capped at the watermark of its
+// writer, which is the first operator that uses it. If the writer's stage runs ahead of a reader, no row expires before
+// the reader has passed it.
+func (sw *sweeper) limitStores(stores []statestore.Timed) {
+	for _, s := range stores {
+		users := slices.DeleteFunc(slices.Clone(sw.sub.Nodes), func(n *plan.Node) bool {
+			return !slices.ContainsFunc(n.Stores, func(def *plan.Store) bool { return def.Name == s.Name() })
+		})
+		if len(users) == 0 {
+			continue
+		}
+		w, stageAt := sw.order.watermark(users[0]), sw.sub.StageAt
+		last := slices.MinFunc(users, func(a, b *plan.Node) int { return stageAt(a) - stageAt(b) })
+		if !sw.order.stamps || stageAt(last) == stageAt(users[0]) {
+			s.LimitTime(w.Limit)
+			continue
+		}
+		passed := int64(0)
+		sw.add(last, func(turn *order.Key) (bool, error) { passed = max(passed, turn.Time); return true, nil })
+		s.LimitTime(func(at int64) int64 { sw.noteKey(); return min(w.Limit(at), passed) })
+	}
 }

@@ -11,39 +11,60 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An operator whose watermark follows the instant (see [plan.TimeRule]) emits each result at its due time, after all
-// earlier records and before all later ones. A result is due only once a source of the operator has reached that time.
-// The task learns this from its own next record, or else from the progress of the other partitions (see [Task.Reach]).
-// Until it knows either way, later records of its other inputs wait.
+// A timerSet runs the operators whose results are due at a point in event time, such as windows that close. Each result
+// is emitted after all earlier records and before all later ones. Records and timers are compared by their order keys:
+// see [merge].
+//
+// A result is due only once a source of the operator has reached its time. The task learns this from its own next
+// record, or else from the progress of the other partitions (see [Task.Reach]). Until it knows either way, later
+// records of its other inputs wait.
+type timerSet struct {
+	all []*timer // of all stages
 
-// A timer is an operator whose watermark follows the instant.
+	sub       *plan.Sub
+	partition int32
+	scope     *scope
+	wall      *wallClock
+	order     *eventOrder
+	inputs    *Inputs
+	merge     *merge
+	chunks    *chunker
+	queues    *orderingQueues // may be nil
+	policy    *errorPolicy    // for an invariant
+}
+
+// A timer is one such operator. Its event time follows the task's instant: see [eventOrder] and [plan.TimeRule].
 type timer struct {
 	timed
-	retiming *retiming
-	level    int
-	stage    *stage
-	upstream []*plan.Node
-	ran      int64 // the operator's time at the last run
+	retiming  *retiming
+	partition int32
+	level     int
+	stage     *stage
+	upstream  []*plan.Node
+	ran       int64 // the operator's time at the last run
 	// reach is the latest reported progress of the sources. goal is the first report in which the timer was due.
 	reach, goal order.Reach
 }
 
-// planTimers finds the timers among the operators.
-func (t *Task) planTimers() {
-	for _, h := range t.timed {
+// find finds the timers among the operators.
+func (ts *timerSet) find(operators []timed) {
+	for _, h := range operators {
 		if !h.Follows {
 			continue
 		}
 		none := order.Reach{Time: plan.NoTime, Settled: math.MinInt64}
-		x := &timer{timed: h, retiming: &t.retiming, level: t.level(h.node), stage: t.merge.stageOf(t.cfg.Sub.StageAt(h.node)), ran: -1, reach: none, goal: none}
+		x := &timer{
+			timed: h, retiming: &ts.order.retiming, partition: ts.partition, level: ts.queues.level(h.node),
+			stage: ts.merge.stageOf(ts.sub.StageAt(h.node)), ran: -1, reach: none, goal: none,
+		}
 		x.upstream = h.node.Upstream()
-		x.stage.timers, t.merge.timers = append(x.stage.timers, x), append(t.merge.timers, x)
-		t.merge.moved = t.merge.moved || t.blocksReaders(x) // the committed due time may be from another version of the program
+		x.stage.timers, ts.all = append(x.stage.timers, x), append(ts.all, x)
+		ts.merge.moved = ts.merge.moved || ts.blocksReaders(x) // the committed due time may be from another version of the program
 	}
 }
 
 // blocksReaders reports whether the readers of an ordered topic wait for the results of a timer.
-func (t *Task) blocksReaders(x *timer) bool { return slices.Contains(t.cfg.Sub.HopTimers(), x.node) }
+func (ts *timerSet) blocksReaders(x *timer) bool { return slices.Contains(ts.sub.HopTimers(), x.node) }
 
 // due returns the instant before which the operator has nothing to send, or Never.
 func (x *timer) due() int64 {
@@ -53,13 +74,14 @@ func (x *timer) due() int64 {
 	return plan.After(max(x.next(), x.ran+1), x.LagMs)
 }
 
-func (t *Task) dueKey(x *timer, due int64) order.Key {
-	return order.DueKey(due, x.node.ID, t.id.Partition)
+// key returns the order key at which the timer runs if it is due at the given time.
+func (x *timer) key(due int64) order.Key {
+	return order.DueKey(due, x.node.ID, x.partition)
 }
 
 // Reach tells the task how far the source partitions of an operator have progressed.
 func (t *Task) Reach(n *plan.Node, r order.Reach) {
-	for _, x := range t.merge.timers {
+	for _, x := range t.timers.all {
 		if x.node != n {
 			continue
 		}
@@ -72,32 +94,32 @@ func (t *Task) Reach(n *plan.Node, r order.Reach) {
 // Drained tells the task that it has processed all records that a source topic had on the broker at the seen time at.
 // See [order.Bound].
 func (t *Task) Drained(topic string, at int64) {
-	if in := t.byTopic[topic]; in != nil {
+	if in := t.inputs.byTopic[topic]; in != nil {
 		in.drained = at
 	}
 }
 
-// nextTimer returns the timer of a stage that must run before the next record of in, which may be nil. If it returns no
+// next returns the timer of a stage that must run before the next record of in, which may be nil. If it returns no
 // timer, held reports whether the record must wait anyway.
-func (t *Task) nextTimer(s *stage, in *input) (_ *timer, held bool) {
+func (ts *timerSet) next(s *stage, in *input) (_ *timer, held bool) {
 	if len(s.timers) == 0 {
 		return nil, false
 	}
 	before, seen := order.MaxKey, order.Always
 	if in != nil {
-		if in.awaitsCalls && t.Busy() {
+		if in.awaitsCalls && ts.queues.busy() {
 			return nil, true
 		}
-		if before, seen, _ = t.headOf(in, order.Always); before.Time > t.trusted {
+		if before, seen, _ = in.headKey(order.Always); before.Time > ts.wall.trusted {
 			return nil, false
 		}
 	}
 	passes := order.Always // records seen by this time may pass all timers examined so far
-	for x, key := t.timerAfter(s, order.MinKey); x != nil && key.Before(&before); x, key = t.timerAfter(s, key) {
-		waits := t.level(x.node) > 0 && t.Busy() // earlier records have not reached the operator yet
+	for x, key := ts.after(s, order.MinKey); x != nil && key.Before(&before); x, key = ts.after(s, key) {
+		waits := ts.queues.level(x.node) > 0 && ts.queues.busy() // earlier records have not reached the operator yet
 		switch {
 		case waits && in != nil && slices.Contains(in.timers, x): // see [orderingQueues.runTimers]
-		case in != nil && t.hasLaterRecord(x, key.Time):
+		case in != nil && ts.hasLaterRecord(x, key.Time):
 			if seen <= passes && !waits {
 				return x, false
 			}
@@ -105,7 +127,7 @@ func (t *Task) nextTimer(s *stage, in *input) (_ *timer, held bool) {
 		case x.Origins == nil:
 		case key.Time > x.reach.Time:
 			passes = min(passes, x.reach.Settled)
-		case !waits && key.Time <= x.goal.Time && x.goal.Seen <= passes && t.isDrained(x) && t.hasPassed(s, key, x.goal.Seen):
+		case !waits && key.Time <= x.goal.Time && x.goal.Seen <= passes && ts.isDrained(x) && ts.merge.hasPassed(s, key, x.goal.Seen):
 			return x, false
 		default:
 			return nil, in != nil
@@ -114,20 +136,22 @@ func (t *Task) nextTimer(s *stage, in *input) (_ *timer, held bool) {
 	return nil, in != nil && seen > passes
 }
 
-// mayOvertake reports whether the records of an input could overtake the results of a timer downstream of a concurrent
-// operator. That is possible if the input does not advance the timer, but its records meet the timer's results or
-// advance a stream time that the results depend on.
-func (t *Task) mayOvertake(in *input, x *timer) bool {
-	return t.level(x.node) > 0 && !in.feeds(x.node) && slices.ContainsFunc(t.cfg.Sub.Nodes, func(n *plan.Node) bool {
+// mayOvertake reports whether the records of an input could overtake the results of a timer. That takes three things:
+//
+//   - The timer is downstream of a concurrent operator.
+//   - The input does not advance the timer.
+//   - The input's records meet the timer's results, or advance a stream time that the results depend on.
+func (ts *timerSet) mayOvertake(in *input, x *timer) bool {
+	return ts.queues.level(x.node) > 0 && !in.feeds(x.node) && slices.ContainsFunc(ts.sub.Nodes, func(n *plan.Node) bool {
 		return slices.Contains(n.Upstream(), x.node) && (in.feeds(n) || n.LooksUp != nil && in.feeds(n.LooksUp) || n.UsesStreamTime || n.Lookup != nil && n.Lookup.AsOf)
 	})
 }
 
-// timerAfter returns the timer of a stage that is due first after a key, or nil.
-func (t *Task) timerAfter(s *stage, after order.Key) (first *timer, lowest order.Key) {
+// after returns the timer of a stage that is due first after a key, or nil.
+func (ts *timerSet) after(s *stage, after order.Key) (first *timer, lowest order.Key) {
 	lowest = order.MaxKey
 	for _, x := range s.timers {
-		if key := t.dueKey(x, x.due()); key.Time != Never && after.Before(&key) && key.Before(&lowest) {
+		if key := x.key(x.due()); key.Time != Never && after.Before(&key) && key.Before(&lowest) {
 			first, lowest = x, key
 		}
 	}
@@ -135,12 +159,12 @@ func (t *Task) timerAfter(s *stage, after order.Key) (first *timer, lowest order
 }
 
 // hasLaterRecord reports whether an input of a timer's operator has reached a time, or does with its next record.
-func (t *Task) hasLaterRecord(x *timer, at int64) bool {
-	for _, in := range t.live {
+func (ts *timerSet) hasLaterRecord(x *timer, at int64) bool {
+	for _, in := range ts.inputs.live {
 		if !slices.Contains(in.timers, x) || x.Provisional && in.retimesNext() {
 			continue
 		}
-		if key, _, ok := t.headOf(in, order.Always); ok && at <= key.Time && key.Time <= t.trusted {
+		if key, _, ok := in.headKey(order.Always); ok && at <= key.Time && key.Time <= ts.wall.trusted {
 			return true
 		}
 	}
@@ -149,32 +173,33 @@ func (t *Task) hasLaterRecord(x *timer, at int64) bool {
 
 // isDrained reports whether no source of a timer's operator can still deliver a record that was sent before the seen
 // time of the timer's goal.
-func (t *Task) isDrained(x *timer) bool {
-	return !slices.ContainsFunc(t.live, func(in *input) bool {
+func (ts *timerSet) isDrained(x *timer) bool {
+	return !slices.ContainsFunc(ts.inputs.live, func(in *input) bool {
 		return len(in.buf) == 0 && in.drained < x.goal.Seen && slices.Contains(in.timers, x)
 	})
 }
 
-// runTimer makes an operator emit its next due results.
-func (t *Task) runTimer(x *timer) error { return t.runTimerBy(x, t.runStoppable) }
+// run makes an operator emit its next due results.
+func (ts *timerSet) run(x *timer) error { return ts.runBy(x, ts.chunks.runStoppable) }
 
-func (t *Task) runTimerBy(x *timer, run func(*plan.Node, func() error) error) error {
+// runBy is like run, with a choice of the function that calls the operator.
+func (ts *timerSet) runBy(x *timer, run func(*plan.Node, func() error) error) error {
 	due := x.due()
-	if key := t.dueKey(x, due); t.cause.key != key {
-		t.cause = cause{key: key, stage: x.stage.number}
+	if key := x.key(due); ts.order.cause.key != key {
+		ts.order.cause = cause{key: key, stage: x.stage.number}
 	}
-	t.current = plan.Current{Partition: t.id.Partition}
-	t.setInstant(plan.Instant{Time: due, Stage: x.stage.number})
-	x.ran, t.merge.moved = due-x.LagMs, true
+	ts.scope.leaveRecord()
+	ts.order.setInstant(plan.Instant{Time: due, Stage: x.stage.number})
+	x.ran, ts.merge.moved = due-x.LagMs, true
 	err := run(x.node, func() error { return x.run(x.ran) })
 	if invariant.Enabled {
-		invariant.Check(err != nil || t.Unfinished() || t.failure != nil || x.next() > x.ran, "an operator has not emitted all due results")
+		invariant.Check(err != nil || ts.chunks.pending || ts.policy.skipped != nil || x.next() > x.ran, "an operator has not emitted all due results")
 	}
 	return err
 }
 
-// dueBefore reports whether a timer may be due before the next record of an input, which has not been peeked at.
-func (t *Task) dueBefore(in *input) bool {
+// timerMayBeDue reports whether a timer may be due before the next record of an input, which has not been peeked at.
+func (in *input) timerMayBeDue() bool {
 	at := max(in.time, in.buf[in.done].Timestamp)
 	if in.ordered != nil {
 		at = in.ordered.run[in.done].Key.Time
@@ -187,65 +212,19 @@ func (t *Task) dueBefore(in *input) bool {
 	return false
 }
 
-// announceHeads arranges for the times of the next records to be committed. Other tasks may be holding a record back
-// until they learn these times, just as this task is.
-func (t *Task) announceHeads(s *stage) {
-	for _, in := range t.live {
-		if key, _, ok := t.headOf(in, order.Always); ok && in.stage == s && in.ordered == nil && len(in.timers) > 0 && key.Time > in.announced {
-			if in.announced, t.merge.moved = key.Time, true; in.next.Offset < 0 {
-				in.next.Offset = key.Offset
-			}
-		}
-	}
-}
-
 // The names under which an input's announced time, and the time at which a timer is due, are committed.
 const announcedName = "time of the next record"
 
 func dueName(n *plan.Node) string { return "due " + n.Name }
 
-// markTimers adds the announced time and the due times of timers, which other tasks need, to the times of a commit.
-func (t *Task) markTimers(in *input, times map[string]int64) {
+// mark adds the announced time and the due times of timers, which other tasks need, to the times of a commit.
+func (ts *timerSet) mark(in *input, times map[string]int64) {
 	if in.announced > in.time {
 		times[announcedName] = in.announced
 	}
 	for _, x := range in.timers {
-		if due := x.due(); due != Never && t.blocksReaders(x) {
+		if due := x.due(); due != Never && ts.blocksReaders(x) {
 			times[dueName(x.node)] = due
 		}
 	}
-}
-
-// A Timer is an operator whose results become due between records. It is for an owner that merges the inputs of several
-// tasks itself.
-type Timer struct {
-	of   *timer
-	task *Task
-}
-
-// Timers returns the task's timers.
-func (t *Task) Timers() (all []Timer) {
-	for _, x := range t.merge.timers {
-		all = append(all, Timer{x, t})
-	}
-	return all
-}
-
-// Node returns the operator.
-func (x Timer) Node() *plan.Node { return x.of.node }
-
-// Key returns the order key of the next run. Its time is Never if no result is pending.
-func (x Timer) Key() order.Key { return x.task.dueKey(x.of, x.of.due()) }
-
-// Run sends the results that are due next.
-func (x Timer) Run() error { return x.task.runTimer(x.of) }
-
-// Reached returns the event time of an input, including the record that Peek has found. It is NoTime for a table that
-// is read before all other inputs.
-func (t *Task) Reached(topic string) int64 {
-	in := t.byTopic[topic]
-	if key, _, ok := t.headOf(in, order.Always); ok && key.Time <= t.trusted {
-		return key.Time
-	}
-	return t.keyOf(in, in.time, 0).Time
 }

@@ -5,6 +5,7 @@ package task
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"fmt"
 	"hash/fnv"
 	"maps"
 	"slices"
@@ -12,6 +13,16 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 )
+
+// savedTimes holds the times that a task commits with its offsets, such as the highest timestamp that each operator has
+// seen. A restarted task continues from them, and so treats the same records as late.
+type savedTimes struct {
+	live      map[string]*int64 // the variables that operators advance, by name
+	committed namedTimes        // as found at the start
+	resumed   bool              // committed was written by this engine
+	fresh     bool              // nothing was ever committed
+	number    int64             // number of the last commit that was begun
+}
 
 // A task commits its times in the metadata of its offsets. With default settings a broker accepts at most 4096 bytes of
 // metadata. The metadata is the base64 encoding of
@@ -41,11 +52,11 @@ type Origin struct {
 	Metadata string // as committed; ignored unless this engine wrote it
 }
 
-// restoreTimes loads the positions and times that were committed with the offsets.
-func (t *Task) restoreTimes(starts map[string]Origin) {
-	t.number = max(t.number, t.now) // without a committed number, the clock keeps numbers above all earlier ones
+// restore loads the positions and times that were committed with the offsets.
+func (sv *savedTimes) restore(starts map[string]Origin, inputs map[string]*input, now int64) {
+	sv.number = max(sv.number, now) // without a committed number, the clock keeps numbers above all earlier ones
 	for topic, start := range starts {
-		in := t.byTopic[topic]
+		in := inputs[topic]
 		if in == nil {
 			continue
 		}
@@ -54,26 +65,26 @@ func (t *Task) restoreTimes(starts map[string]Origin) {
 		if !ok {
 			continue
 		}
-		t.resumed = true
+		sv.resumed = true
 		in.time, in.stamp = max(m.partition, -1), namedTimes(m.observed).of(stampName)
 		in.clock.now = max(in.clock.now, m.stream)
 		in.clock.punctuated = max(in.clock.punctuated, namedTimes(m.observed).of(punctuatedName))
-		t.committedTimes.raise(m.observed)
+		sv.committed.raise(m.observed)
 		if n, ok := m.observed[HashName(numberName)]; ok {
-			t.number = max(t.number, n)
+			sv.number = max(sv.number, n)
 		}
 	}
 }
 
-// resume resets the times of stores to the last commit. Later times in the changelogs come from records that will be
-// processed again, and would make those records late. If the offsets have no metadata from this engine, another program
-// has set them, and the times from the changelogs are kept.
-func (t *Task) resume() {
-	if !t.fresh && !t.resumed {
+// resumeStores resets the times of stores to the last commit. Later times in the changelogs come from records that will
+// be processed again, and would make those records late. If the offsets have no metadata from this engine, another
+// program has set them. The times from the changelogs are kept then.
+func (sv *savedTimes) resumeStores(stores []statestore.Timed) {
+	if !sv.fresh && !sv.resumed {
 		return
 	}
-	for _, s := range t.timedStores() {
-		s.Resume(t.committedTimes.of(storeTime(s.Name())))
+	for _, s := range stores {
+		s.Resume(sv.committed.of(storeTime(s.Name())))
 	}
 }
 
@@ -122,17 +133,6 @@ func (n namedTimes) of(name string) int64 {
 	return plan.NoTime
 }
 
-// timedStores lists the stores whose rows expire.
-func (t *Task) timedStores() []statestore.Timed {
-	var list []statestore.Timed
-	for _, s := range t.stores {
-		if s, ok := s.(statestore.Timed); ok {
-			list = append(list, s)
-		}
-	}
-	return list
-}
-
 // numberName is the name under which the number of the commit is stored. It cannot collide, because no node name has a
 // space.
 const numberName = "number of the commit"
@@ -144,11 +144,12 @@ const stampName = "timestamp at the partition time"
 // storeTime is the name of a store's time.
 func storeTime(store string) string { return "store " + store }
 
-func (t *Task) observed(name string) *int64 {
-	at := t.times[name]
+// observed returns the variable that is committed under a name. It starts at the committed value, or at NoTime.
+func (sv *savedTimes) observed(name string) *int64 {
+	at := sv.live[name]
 	if at == nil {
-		at = new(t.committedTimes.of(name))
-		t.times[name] = at
+		at = new(sv.committed.of(name))
+		sv.live[name] = at
 	}
 	return at
 }
@@ -160,6 +161,7 @@ func HashName(name string) uint64 {
 	return h.Sum64()
 }
 
+// committedTimes is the decoded metadata of one offset.
 type committedTimes struct {
 	partition, stream int64
 	observed          map[uint64]int64
@@ -168,22 +170,22 @@ type committedTimes struct {
 
 // metadata returns the metadata to commit with an input's offset.
 func (t *Task) metadata(in *input, offset int64) string {
-	times := make(map[string]int64, len(t.times)+len(t.stores))
-	for name, at := range t.times {
+	times := make(map[string]int64, len(t.saved.live)+len(t.stores))
+	for name, at := range t.saved.live {
 		times[name] = *at
 	}
-	for _, s := range t.timedStores() {
+	for _, s := range timedStores(t.stores) {
 		times[storeTime(s.Name())] = s.ObservedTime()
 	}
-	times[numberName] = t.number
-	t.markStopped(in, times)
-	t.markTimers(in, times)
+	times[numberName] = t.saved.number
+	t.chunks.markStopped(in, times)
+	t.timers.mark(in, times)
 	m := committedTimes{partition: in.time, stream: in.clock.now, observed: make(map[uint64]int64, len(times)), cursor: in.cursorAt(offset)}
 	for name, at := range times {
 		m.observed[HashName(name)] = at
 	}
 	m.setFormats(t.stores)
-	m.setSchemes(t.keyChecks)
+	m.setSchemes(t.keys.all)
 	if in.extracts {
 		m.setIfFits(stampName, in.stamp)
 	}
@@ -232,4 +234,21 @@ func decodeTimes(s string) (m committedTimes, ok bool) {
 		m.observed[binary.BigEndian.Uint64(rest)] = int64(binary.BigEndian.Uint64(rest[8:]))
 	}
 	return m, true
+}
+
+// checkKeyIDs fails if the schema id of the stored keys has changed, because no stored row would be found again. The id
+// is committed in the offset metadata, like a time.
+func (sv *savedTimes) checkKeyIDs(sub *plan.Sub, hasStores bool) error {
+	for _, n := range sub.Sources {
+		if n.KeySchema == nil || n.KeySchema.KeyID() == 0 || !hasStores {
+			continue
+		}
+		now, was := int64(n.KeySchema.KeyID()), sv.observed("key schema "+n.Topic)
+		if *was != plan.NoTime && *was != now {
+			return fmt.Errorf("the stored keys of topic %q have schema id %d, and the registry now has id %d for them: "+
+				"restore the schema under its old id, or reset the application", n.Topic, *was, now)
+		}
+		*was = now
+	}
+	return nil
 }

@@ -69,14 +69,14 @@ func TestRecordsOfSeveralInputsComeInTheOrderOfTime(t *testing.T) {
 		{"both have records", 0, func(t *testing.T, tk *task.Task, out *outputs) {
 			offer(t, tk, "a", at("a", 0, 1, 5, 3, 9))
 			offer(t, tk, "b", at("b", 0, 2, 4, 8))
-			tk.Behind("b", true)
+			tk.Inputs().Behind("b", true)
 			if got, want := ran(t, tk, out, 0), "a1 b2 b4 a5 a3 b8"; got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		}},
 		{"an input is waited for while the broker has more of it", 0, func(t *testing.T, tk *task.Task, out *outputs) {
 			offer(t, tk, "a", at("a", 0, 10))
-			tk.Behind("b", true)
+			tk.Inputs().Behind("b", true)
 			if got := ran(t, tk, out, 1e6); got != "" {
 				t.Errorf("got %s while b is behind", got)
 			}
@@ -93,7 +93,7 @@ func TestRecordsOfSeveralInputsComeInTheOrderOfTime(t *testing.T) {
 		}},
 		{"-1 waits for nothing", -1, func(t *testing.T, tk *task.Task, out *outputs) {
 			offer(t, tk, "a", at("a", 0, 10))
-			tk.Behind("b", true)
+			tk.Inputs().Behind("b", true)
 			if got := ran(t, tk, out, 0); got != "a10" {
 				t.Errorf("got %s, want a10", got)
 			}
@@ -229,8 +229,8 @@ func TestTimesAreTakenUpFromWhatWasCommitted(t *testing.T) {
 		tk := taskWith(t, joined(t), &outputs{}, func(c *task.Config) {
 			c.Start = map[string]task.Origin{"a": {Position: task.Position{Offset: 3}, Metadata: foreign}}
 		})
-		if tk.StreamTime() != plan.NoTime || tk.Input("a").Position() != 3 {
-			t.Errorf("metadata %q: stream time %d, position %d; want none and 3", foreign, tk.StreamTime(), tk.Input("a").Position())
+		if tk.StreamTime() != plan.NoTime || tk.Inputs().Of("a").Position() != 3 {
+			t.Errorf("metadata %q: stream time %d, position %d; want none and 3", foreign, tk.StreamTime(), tk.Inputs().Of("a").Position())
 		}
 	}
 }
@@ -295,7 +295,7 @@ func TestIdleInputsLetTimeGoOn(t *testing.T) {
 	wants("after an outage that nobody told of", 50+1500)
 	confirm(1_605_500, 1_605_500, "a", "b")
 	wants("idle anew", 50+1500+1000)
-	tk.ResetIdle("a")
+	tk.Inputs().ResetIdle("a")
 	confirm(1_605_600, 1_606_500, "a", "b")
 	wants("after a doubt", 50+1500+1000)
 	offer(t, tk, "b", at("b", 0, 60))

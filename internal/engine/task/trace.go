@@ -22,30 +22,17 @@ type Trace = func(r Taken) (headers []plan.Header, ended func(err error))
 // errTaskClosed ends the traces that are still open when a task closes.
 var errTaskClosed = errors.New("the task has ended before the record was processed: its next owner takes the record again")
 
-// endTraces ends the traces of records that wait for chunks or for calls.
-func (t *Task) endTraces() {
-	for _, in := range t.inputs {
-		if ended := in.endTrace; ended != nil {
-			in.endTrace = nil
-			ended(errTaskClosed)
-		}
-	}
-	for t.queues != nil && t.queues.spans.Len() > 0 {
-		t.queues.leave(t.queues.spans.Front().Value.(*span), nil, errTaskClosed)
-	}
-}
-
 // traced processes the next record of an input between the two calls of the Trace.
-func (t *Task) traced(in *input) error {
-	if t.src == 0 { // otherwise decoding has already failed, during the merge
-		t.failure = nil
+func (rp *recordPath) traced(in *input) error {
+	if rp.src == 0 { // otherwise decoding has already failed, during the merge
+		rp.policy.skipped = nil
 	}
 	ended, at := in.endTrace, in.done
 	if in.endTrace = nil; ended == nil {
-		ended = t.beginTrace(in)
+		ended = rp.beginTrace(in)
 	}
 	for in.done == at { // after a panic in one source, the record goes on to the next source
-		err := t.guarded(in, at+1)
+		err := rp.guarded(in, at+1)
 		switch {
 		case err == nil:
 			continue
@@ -54,31 +41,31 @@ func (t *Task) traced(in *input) error {
 		case in.done == at:
 			in.endTrace = ended
 		default:
-			ended(t.failure)
+			ended(rp.policy.skipped)
 		}
 		return err
 	}
-	ended(t.failure)
+	ended(rp.policy.skipped)
 	return nil
 }
 
 // beginTrace calls the Trace for the next record of an input.
-func (t *Task) beginTrace(in *input) (ended func(error)) {
+func (rp *recordPath) beginTrace(in *input) (ended func(error)) {
 	r := &in.buf[in.done]
-	r.Headers, ended = t.cfg.Trace(Taken{
-		Application: t.cfg.App, Task: t.id, Topic: in.topic, Partition: t.id.Partition, Offset: r.Offset,
+	r.Headers, ended = rp.trace(Taken{
+		Application: rp.app, Task: rp.id, Topic: in.topic, Partition: rp.id.Partition, Offset: r.Offset,
 		Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: r.Headers,
 	})
 	if ended == nil {
 		return func(error) {}
 	}
-	if t.queues != nil {
-		return t.queues.follow(ended)
+	if rp.queues != nil {
+		return rp.queues.follow(ended)
 	}
 	return ended
 }
 
-// A span ends the trace of a record once the record's last entry has left the ordering queues.
+// A span keeps the trace of a record open while work for that record waits in the [orderingQueues].
 type span struct {
 	ended   func(error)
 	open    int
@@ -106,5 +93,18 @@ func (l *orderingQueues) leave(s *span, failure, fatal error) {
 		s.open = 0
 		l.spans.Remove(s.listed)
 		s.ended(s.failure)
+	}
+}
+
+// endTraces ends the traces of records that wait for chunks or for calls.
+func endTraces(inputs []*input, queues *orderingQueues) {
+	for _, in := range inputs {
+		if ended := in.endTrace; ended != nil {
+			in.endTrace = nil
+			ended(errTaskClosed)
+		}
+	}
+	for queues != nil && queues.spans.Len() > 0 {
+		queues.leave(queues.spans.Front().Value.(*span), nil, errTaskClosed)
 	}
 }

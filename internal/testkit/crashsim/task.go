@@ -132,7 +132,7 @@ func (l *simTask) ready() (names []string) {
 // unfinished reports whether the task has work left. It may be emitting a large result in chunks, or hold an input
 // record that had to wait for those chunks or for timers.
 func (l *simTask) unfinished() bool {
-	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Input(name).Pending() > 0 })
+	return l.task.Unfinished() || slices.ContainsFunc(l.sub.Topics(nil), func(name string) bool { return l.task.Inputs().Of(name).Pending() > 0 })
 }
 
 func (l *simTask) resume() {
@@ -145,7 +145,7 @@ func (l *simTask) resume() {
 	_, err := l.task.Run(l.run.wall, 1)
 	l.run.must(err)
 	for _, name := range l.sub.Topics(nil) {
-		l.task.Behind(name, false) // the task may be holding a record until it knows that the other inputs are empty
+		l.task.Inputs().Behind(name, false) // a record may be waiting to learn that no other input has more records
 	}
 }
 

@@ -147,7 +147,7 @@ func TestPortionsChangeNoResultOfAnyTopology(t *testing.T) {
 			rnd, streams, early := rand.New(rand.NewPCG(seed, 0)), []texts{s.in}, false
 			for i := range 1 + rnd.IntN(4) {
 				name, from, also, to := names[rnd.IntN(len(names))], rnd.IntN(len(streams)), rnd.IntN(4*len(streams)), rnd.IntN(4)
-				if early && (name == "Expire" || name == "Lateness") { // the two orders that task/portions_order.go leaves open
+				if early && (name == "Expire" || name == "Lateness") { // the two orders that task/chunks_order.go leaves open
 					from, also = 0, 0
 				}
 				early = early || name == "Expire" || name == "pattern" || name == "Lateness"

@@ -6,28 +6,34 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/order"
 )
 
-// A task with ordered inputs or timers takes the record with the lowest order key of all inputs, once no ordered input
-// can deliver a lower key. If the task is part of a loop, each stage does this separately: see [plan.Sub.StageOf].
+// A merge chooses the next record in a task that has ordered inputs (see [orderedInput]) or timers (see [timerSet]).
 //
-// That rule alone would starve a record whose key is far ahead, such as one from a producer with a wrong clock, because
-// in a steady flow lower keys are always waiting. So once everything that was on the broker at the record's seen time
-// has arrived, records seen later cannot hold it back.
-
-// merge is the state of the merge by order key.
+// Each record has an order key, its position in the merge of all source partitions by event time. The merge takes the
+// record with the lowest key, once no ordered input can deliver a lower one. A watermark is the promise of an ordered
+// input that it will not.
+//
+// That rule alone would starve a record whose key is far ahead, such as one from a producer with a wrong clock. In a
+// steady flow, lower keys are always waiting. So each record also has a seen time: when this instance first knew that
+// it was on the broker. Once everything that was on the broker by then has arrived, records seen later cannot hold the
+// record back.
 type merge struct {
 	ordered []*input
 	stages  []*stage // the lowest first
-	timers  []*timer // of all stages
-	sweeps  []*sweep
-	latest  int64 // the highest seen time of any offered batch
-	blocked bool  // a record waits for a watermark
-	moved   bool  // see Moved
+	blocked bool     // a record waits for a watermark
+	moved   bool     // see [Task.Moved]
+
+	id         assign.TaskID
+	inputs     *Inputs
+	concurrent bool // the task has a concurrent operator
 }
 
-// A stage merges a group of inputs. Its records also wait for records of higher stages that have lower keys.
+// A stage is a group of inputs that are merged together. A task has several stages only if its own output returns to it
+// through ordered topics: see [plan.Sub.StageOf]. The records of a stage also wait for records of higher stages that
+// have lower keys.
 type stage struct {
 	number  int
 	timers  []*timer
@@ -49,58 +55,20 @@ func (t *Task) Waits() bool { return t.merge.blocked }
 
 // Listens reports whether watermarks may give the task something to do, even if it has no record.
 func (t *Task) Listens() bool {
-	return slices.ContainsFunc(t.merge.timers, func(x *timer) bool { return x.Origins != nil && x.due() != Never }) ||
-		slices.ContainsFunc(t.merge.sweeps, (*sweep).hasRows) || len(t.merge.ordered) > 0 && t.WaitsForPause()
+	return slices.ContainsFunc(t.timers.all, func(x *timer) bool { return x.Origins != nil && x.due() != Never }) ||
+		slices.ContainsFunc(t.sweeps.all, (*sweep).hasRows) || len(t.merge.ordered) > 0 && t.pauses.waits()
 }
 
-// Moved reports whether, since the last call, Run has made progress other than processing records that needs a commit.
+// Moved reports whether Run has done something since the last call that needs a commit, apart from processing records.
+// An example is a timer that has fired.
 func (t *Task) Moved() (moved bool) {
 	moved, t.merge.moved = t.merge.moved, false
 	return moved
 }
 
-// pickByKey is pick for a task with ordered inputs or timers. If it runs a timer instead of picking, it returns a nil
-// input and 1.
-func (t *Task) pickByKey(now int64, most int) (*input, int, error) {
-	m := &t.merge
-	m.blocked = false
-	for _, in := range t.live {
-		if in.ordered == nil {
-			if _, _, err := t.peek(in); err != nil {
-				return nil, 0, err
-			}
-		}
-		m.blocked = m.blocked || in.oldest() != order.Always
-	}
-	lacksRecords := t.waits(now)
-	for _, s := range m.stages {
-		in, n := t.interrupted(s, most)
-		if in == nil && lacksRecords {
-			t.requestMore(s)
-			continue
-		}
-		var err error
-		if in == nil {
-			if in, n, err = t.pickInStage(s, most); err != nil {
-				return nil, 0, err
-			}
-		}
-		switch x, held := t.nextTimer(s, in); {
-		case x != nil:
-			return nil, 1, t.runTimer(x)
-		case held:
-			t.announceHeads(s)
-		case in != nil:
-			return in, n, nil
-		}
-		t.requestMore(s)
-	}
-	return nil, 0, nil
-}
-
 // interrupted returns the ordered input of a stage that is in the middle of a run, or nil.
-func (t *Task) interrupted(s *stage, most int) (*input, int) {
-	for _, in := range t.merge.ordered {
+func (m *merge) interrupted(s *stage, most int) (*input, int) {
+	for _, in := range m.ordered {
 		if in.stage == s && len(in.buf) > 0 {
 			return in, min(most, len(in.buf)-in.done)
 		}
@@ -109,16 +77,16 @@ func (t *Task) interrupted(s *stage, most int) (*input, int) {
 }
 
 // requestMore makes the ordered inputs of a stage ask for more records.
-func (t *Task) requestMore(s *stage) {
-	for _, in := range t.merge.ordered {
+func (m *merge) requestMore(s *stage) {
+	for _, in := range m.ordered {
 		in.ordered.starved = in.ordered.starved || in.stage == s
 	}
 }
 
 // pickInStage picks the next input of a stage, or nil if no record may be processed yet.
-func (t *Task) pickInStage(s *stage, most int) (*input, int, error) {
+func (m *merge) pickInStage(s *stage, most int) (*input, int, error) {
 	seen := order.Always
-	for _, in := range t.live {
+	for _, in := range m.inputs.live {
 		if in.stage == s {
 			seen = min(seen, in.oldest())
 		}
@@ -126,16 +94,16 @@ func (t *Task) pickInStage(s *stage, most int) (*input, int, error) {
 	if seen == order.Always {
 		return nil, 0, nil
 	}
-	if in, n, err := t.pickLowest(s, most, order.Always); in != nil || err != nil {
+	if in, n, err := m.pickLowest(s, most, order.Always); in != nil || err != nil {
 		return in, n, err
 	}
 	if seen > s.settled {
-		s.settled, s.horizon = t.settledFor(s), t.merge.latest
+		s.settled, s.horizon = m.settledFor(s), m.inputs.lastSeen
 	}
 	if seen > s.settled {
 		return nil, 0, nil
 	}
-	return t.pickLowest(s, most, s.horizon)
+	return m.pickLowest(s, most, s.horizon)
 }
 
 // oldest returns the earliest seen time of an input's waiting records, or [order.Always] if it has none.
@@ -152,13 +120,13 @@ func (in *input) oldest() int64 {
 	return seen
 }
 
-// headOf returns the order key and the seen time of an input's next record, or false if no record was seen by seenBy.
+// headKey returns the order key and the seen time of an input's next record, or false if no record was seen by seenBy.
 // An input that is not ordered must have been peeked at.
-func (t *Task) headOf(in *input, seenBy int64) (key order.Key, seen int64, ok bool) {
+func (in *input) headKey(seenBy int64) (key order.Key, seen int64, ok bool) {
 	var e *order.Entry
 	switch {
 	case in.ordered == nil && len(in.buf) > 0:
-		return t.keyOf(in, max(in.time, in.at), in.buf[in.done].Offset), in.seen, in.seen <= seenBy
+		return in.keyOf(max(in.time, in.at), in.buf[in.done].Offset), in.seen, in.seen <= seenBy
 	case in.ordered == nil:
 	case len(in.buf) > 0:
 		e = &in.ordered.run[in.done]
@@ -173,10 +141,10 @@ func (t *Task) headOf(in *input, seenBy int64) (key order.Key, seen int64, ok bo
 
 // pickLowest finds the lowest order key among the records seen by seenBy. It picks that record's input if the input
 // belongs to s and the watermarks let the record pass.
-func (t *Task) pickLowest(s *stage, most int, seenBy int64) (first *input, n int, err error) {
+func (m *merge) pickLowest(s *stage, most int, seenBy int64) (first *input, n int, err error) {
 	lowest, second, seen := order.MaxKey, order.MaxKey, int64(0)
-	for _, in := range t.live {
-		switch key, at, ok := t.headOf(in, seenBy); {
+	for _, in := range m.inputs.live {
+		switch key, at, ok := in.headKey(seenBy); {
 		case !ok || !s.waitsFor(in):
 		case key.Before(&lowest):
 			first, lowest, second, seen = in, key, lowest, at
@@ -187,19 +155,19 @@ func (t *Task) pickLowest(s *stage, most int, seenBy int64) (first *input, n int
 	if first == nil || first.stage != s {
 		return nil, 0, nil
 	}
-	limit := t.limitOf(s, seen)
+	limit := m.limitOf(s, seen)
 	switch {
 	case limit.Before(&lowest):
 		return nil, 0, nil
 	case first.ordered != nil:
-		err := t.beginRun(first, most, seenBy, second)
+		err := m.beginRun(first, most, seenBy, second)
 		return first, len(first.buf), err
 	case first.extracts:
 		return first, 1, nil
 	}
 	limit, rest := order.Lower(limit, second), first.buf[first.done:min(len(first.buf), first.done+most)]
 	for n = 1; n < len(rest); n++ {
-		if lowest = t.keyOf(first, max(lowest.Time, rest[n].Timestamp), rest[n].Offset); limit.Before(&lowest) {
+		if lowest = first.keyOf(max(lowest.Time, rest[n].Timestamp), rest[n].Offset); limit.Before(&lowest) {
 			break
 		}
 	}
@@ -210,9 +178,9 @@ func (t *Task) pickLowest(s *stage, most int, seenBy int64) (first *input, n int
 func (s *stage) waitsFor(in *input) bool { return in.stage.number >= s.number }
 
 // limitOf returns the highest order key that a stage may process, for a record with the given seen time.
-func (t *Task) limitOf(s *stage, seen int64) order.Key {
+func (m *merge) limitOf(s *stage, seen int64) order.Key {
 	limit := order.MaxKey
-	for _, in := range t.merge.ordered {
+	for _, in := range m.ordered {
 		if s.waitsFor(in) {
 			limit = order.Lower(limit, in.ordered.limit(seen))
 		}
@@ -221,20 +189,20 @@ func (t *Task) limitOf(s *stage, seen int64) order.Key {
 }
 
 // hasPassed reports whether a stage has processed all records before an order key with the given seen time.
-func (t *Task) hasPassed(s *stage, key order.Key, seen int64) bool {
-	for _, in := range t.live {
-		if head, _, ok := t.headOf(in, order.Always); s.waitsFor(in) && (ok && head.Before(&key) || !ok && in.ordered == nil && in.behind) {
+func (m *merge) hasPassed(s *stage, key order.Key, seen int64) bool {
+	for _, in := range m.inputs.live {
+		if head, _, ok := in.headKey(order.Always); s.waitsFor(in) && (ok && head.Before(&key) || !ok && in.ordered == nil && in.behind) {
 			return false
 		}
 	}
-	return !new(t.limitOf(s, seen)).Before(&key)
+	return !new(m.limitOf(s, seen)).Before(&key)
 }
 
 // settledFor returns the latest seen time at which a record of a stage is held back by no ordered input, whatever its
 // key.
-func (t *Task) settledFor(s *stage) int64 {
-	settled := t.merge.latest
-	for _, in := range t.merge.ordered {
+func (m *merge) settledFor(s *stage) int64 {
+	settled := m.inputs.lastSeen
+	for _, in := range m.ordered {
 		if s.waitsFor(in) {
 			settled = min(settled, in.ordered.watermark.Bound.Settled())
 		}
@@ -243,8 +211,8 @@ func (t *Task) settledFor(s *stage) int64 {
 }
 
 // keyOf returns the order key of a record of an input that is not ordered.
-func (t *Task) keyOf(in *input, partitionTime, offset int64) order.Key {
-	return sourceKey(in.order.First, in.place, t.id.Partition, partitionTime, offset)
+func (in *input) keyOf(partitionTime, offset int64) order.Key {
+	return sourceKey(in.order.First, in.place, in.partition, partitionTime, offset)
 }
 
 // sourceKey builds the order key of a source record. place is the topic's rank among the sources, and first is true for
@@ -254,4 +222,16 @@ func sourceKey(first bool, place, partition int32, partitionTime, offset int64) 
 		partitionTime = math.MinInt64
 	}
 	return order.Key{Time: partitionTime, Source: place, Partition: partition, Offset: offset}
+}
+
+// announceHeads arranges for the times of the next records to be committed. Other tasks may be holding a record back
+// until they learn these times, just as this task is.
+func (m *merge) announceHeads(s *stage) {
+	for _, in := range m.inputs.live {
+		if key, _, ok := in.headKey(order.Always); ok && in.stage == s && in.ordered == nil && len(in.timers) > 0 && key.Time > in.announced {
+			if in.announced, m.moved = key.Time, true; in.next.Offset < 0 {
+				in.next.Offset = key.Offset
+			}
+		}
+	}
 }
