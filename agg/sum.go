@@ -27,6 +27,7 @@ func Sum[V any, N Number](f func(V) N) Full[V, N] {
 	g := Of(zero[N], func(sum N, v V) N { return fitting(plus(sum, f(v))) }).inAnyOrder().
 		Merge(func(a, b N) N { return fitting(plus(a, b)) }).
 		Remove(func(sum N, v V) N { return fitting(minus(sum, f(v))) })
+	aggtraits.Of[V, N](g.adder).Narrow = t.Bits() < 64
 	g.replace = func(sum N, out, in V) N {
 		sum, wrapped := minus(sum, f(out))
 		sum, wrappedBack := plus(sum, f(in))

@@ -20,7 +20,7 @@ var counting = table.Updater{Result: statestore.TypeOf[int64](), IgnoresValues: 
 	}
 	*now.(*int64) = n + 1
 	return true
-}}
+}, Merge: reducing(func(a, b int64) int64 { return a + b })}
 
 // reduce returns the updater of Reduce.
 func reduce[V any](f func(V, V) V) table.Updater {
@@ -54,6 +54,9 @@ func aggregate[V, A any](a agg.Any[V, A]) table.Updater {
 	}
 	traits := aggtraits.Of[V, A](a)
 	updater := table.Updater{Result: statestore.TypeOf[A](), Check: traits.Check, IgnoresOrder: traits.IgnoresOrder, Next: next}
+	if m, ok := a.(agg.WithMerge[V, A]); ok && traits.IgnoresOrder && !traits.Narrow {
+		updater.Merge = reducing(m.Combine)
+	}
 	if change := traits.Exact; traits.Drifts {
 		updater.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
 			if old == nil {

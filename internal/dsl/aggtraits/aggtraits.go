@@ -20,6 +20,9 @@ type Traits[V, A any] struct {
 	Share func(A) A
 	// IgnoresOrder is true if the result does not depend on the order of the values.
 	IgnoresOrder bool
+	// Narrow is true for a sum of less than 64 bits. Ordinary input overflows it, and which record then fails depends on
+	// how the values are grouped.
+	Narrow bool
 	// Exact removes out from a and adds in without a rounding error, given the exact sum behind a. It is nil if the
 	// aggregator never rounds. An aggregation that removes values always uses it.
 	Exact func(a A, sum *exactsum.Sum, out, in opt.V[V]) A

@@ -44,6 +44,10 @@ type Updater struct {
 	Own func(p any)
 	// Exact replaces Next in aggregations without windows. It is nil if Next does not round.
 	Exact ExactUpdateFunc
+	// Merge is like Next, but its value is a result too: that of some other values. It modifies neither operand and
+	// always returns true. It is nil unless every order and grouping of the values gives exactly the same result. A sum
+	// that overflows 64 bits panics, as in Next.
+	Merge UpdateFunc
 	// Check returns an error if the functions are invalid, or do not work with the result serde of that name. It may be
 	// nil.
 	Check func(encoding string) error
@@ -145,6 +149,7 @@ func (s Updater) deleting(t *processor.Topology, o Options, what string) Updater
 		return func(now, old, value any) bool { return update(now, old, value) && !empty(now) }
 	}
 	s.Next, s.Change = checked(s.Next), checked(s.Change)
+	s.Merge = nil // a deletion depends on the order of the values
 	return s
 }
 
