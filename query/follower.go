@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/query/internal/fanout"
 )
 
@@ -15,6 +16,7 @@ import (
 type follower struct {
 	feed       *feed
 	subscriber *fanout.Subscriber
+	span       statestore.Span
 	placeOf    func(record []byte) ([]byte, bool, error)
 	each       func(rawChange) (bool, error)
 	complete   time.Time // changes that it has not received were written after about this time
@@ -32,7 +34,7 @@ func (w *follower) follow(ctx context.Context, from changelogs) error {
 				return err
 			}
 		}
-		if on, err := w.emit(latest(missed)); !on {
+		if on, err := w.emit(ctx, latest(missed)); !on {
 			return err
 		}
 		if from, err = w.receive(ctx); from == nil {
@@ -56,7 +58,7 @@ func (w *follower) receive(ctx context.Context) (behind changelogs, err error) {
 		if d.Piled {
 			d.Records = latest(d.Records)
 		}
-		if on, err := w.emit(d.Records); !on {
+		if on, err := w.emit(ctx, d.Records); !on {
 			return nil, err
 		}
 		behind = d.Behind
@@ -95,7 +97,7 @@ func (w *follower) catchUp(ctx context.Context, at changelogs) (missed []*kgo.Re
 		for _, b := range batches {
 			records, at[b.Partition] = append(records, b.Records...), b.Next
 		}
-		if on, err := w.emit(latest(records)); !on {
+		if on, err := w.emit(ctx, latest(records)); !on {
 			return nil, false, err
 		}
 		missed, joined = w.feed.Join(w.subscriber, at)
@@ -104,7 +106,10 @@ func (w *follower) catchUp(ctx context.Context, at changelogs) (missed []*kgo.Re
 }
 
 // emit passes on the records that change the wanted rows. on is false if the watch must end.
-func (w *follower) emit(records []*kgo.Record) (on bool, err error) {
+func (w *follower) emit(ctx context.Context, records []*kgo.Record) (on bool, err error) {
+	if store, ok := w.feed.source.codec.(*statestore.WindowCore); ok && store.Sliced() {
+		return w.emitSlices(ctx, store, records)
+	}
 	for _, r := range records {
 		place, ok, err := w.placeOf(r.Key)
 		if err != nil {

@@ -88,5 +88,5 @@ func isRetriable(err error) bool {
 	if errors.Is(err, ErrBrokenOff) {
 		return false
 	}
-	return unavailable(err) || errors.Is(err, ErrUnreachable) || errors.Is(err, errBehind) || errors.Is(err, statestore.ErrClosed)
+	return unavailable(err) || errors.Is(err, ErrUnreachable) || errors.Is(err, errBehind) || errors.Is(err, errUncommitted) || errors.Is(err, statestore.ErrClosed)
 }

@@ -84,7 +84,7 @@ func (s *source) watch(ctx context.Context, want wanted, o *options, each func(r
 	if o.caughtUp != nil {
 		o.caughtUp()
 	}
-	w := &follower{f, fanout.NewSubscriber(want.span.Cover()), codec.Places(want.span), each, began}
+	w := &follower{f, fanout.NewSubscriber(want.span.Cover()), want.span, codec.Places(want.span), each, began}
 	return w.follow(ctx, next)
 }
 

@@ -16,8 +16,17 @@ type Rows struct {
 	Sent string `json:"sent,omitempty"`
 	// DoneAfter is how far, in ms, that time must be past a row's time before the row is obsolete; 0: unknown.
 	DoneAfter int64 `json:"doneAfter,omitempty"`
+	// Slices is set for the format SliceRows.
+	Slices *Slices `json:"slices,omitempty"`
 	// Foreign is set for the subscription store of a foreign-key join.
 	Foreign *Foreign `json:"foreign,omitempty"`
+}
+
+// Slices describes the hopping windows of a store whose rows may be slices. Its operator has the store's name.
+type Slices struct {
+	SizeMs    int64 `json:"sizeMs"`
+	AdvanceMs int64 `json:"advanceMs"`
+	KeptMs    int64 `json:"keptMs"` // how long after its start a window expires
 }
 
 // Foreign names the topics of a foreign-key join.
@@ -36,6 +45,7 @@ const (
 	WindowRows       RowFormat = "window"
 	SessionRows      RowFormat = "session"
 	ListRows         RowFormat = "list"
+	SliceRows        RowFormat = "slices"
 	HeldRows         RowFormat = "held"
 	CountRows        RowFormat = "counts"
 	ExpiryRows       RowFormat = "expiry"

@@ -29,6 +29,7 @@ type format struct {
 var formats = map[plan.RowFormat]format{
 	plan.KeyValueRows:     {},
 	plan.WindowRows:       {timeAt: layout.WindowEnd},
+	plan.SliceRows:        {timeAt: layout.WindowEnd},
 	plan.SessionRows:      {timeAt: layout.SessionEnd},
 	plan.ListRows:         {},
 	plan.HeldRows:         {},

@@ -34,6 +34,7 @@ type rowMover struct {
 	commit        int64                // the number of the last commit in the changelog
 	clock         opt.V[clock]         // the last clock record
 	sent, resumed int64                // the time up to which the old task emitted closed windows, and from which the new tasks do
+	gone          int64                // see lastGone
 	numbered      map[string]*plan.Raw // the live rows, for formats in which the value determines the partition
 	strays        map[string]bool      // live rows that are not in the partition of their key
 }
@@ -59,6 +60,7 @@ func (m *rowMover) begin(partition int32) {
 	m.partition, m.commit, m.clock = partition, 0, opt.None[clock]()
 	m.numbered, m.strays = map[string]*plan.Raw{}, map[string]bool{}
 	m.sent, m.resumed = m.times.old[partition].Observed(m.store.Rows.Sent), m.times.inheritedBy(partition).Observed(m.store.Rows.Sent)
+	m.gone = m.lastGone()
 }
 
 // move handles the next record of the current old partition.
@@ -88,7 +90,13 @@ func (m *rowMover) place(r *plan.Raw) error {
 	if !ok || m.format.adapt != nil && !m.format.adapt(m, r) {
 		return m.damaged(r)
 	}
-	switch home := key != nil && m.hash.Of(key, m.from) == m.partition; {
+	home := key != nil && m.hash.Of(key, m.from) == m.partition
+	if withdrawal, all := m.withdrawal(r); withdrawal != nil && home {
+		if err := m.write(m.hash.Of(key, m.to), withdrawal); err != nil || all {
+			return err
+		}
+	}
+	switch {
 	case m.wasSent(r):
 	case home:
 		return m.write(m.hash.Of(key, m.to), r)

@@ -111,6 +111,10 @@ func (s *shop) topology() *processor.Topology {
 		Foreach(func(r processor.Record[window.Key[string], opt.V[int64]]) {
 			s.note(r.Value.Value, "minute", r.Key.Key, r.Key.Start-s.begin)
 		})
+	kstream.FromTable(orders.GroupByKey().Windowed(window.Hopping(30*time.Second, time.Second)).Emit(window.OnClose).Count("slices")).
+		Foreach(func(r processor.Record[window.Key[string], opt.V[int64]]) {
+			s.note(r.Value.Value, "hop", r.Key.Key, r.Key.Start-s.begin)
+		})
 	orders.Join("paid", payments, window.Within(20*time.Second), func(o, p int64) int64 { return o*10_000 + p }).Foreach(keep("paid"))
 	lists := processor.AddStore(t, state.List[string, int64]("lists"))
 	orders.Process("list", func(pc *processor.Context[string, int64], r record) error {

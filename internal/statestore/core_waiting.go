@@ -87,12 +87,14 @@ func (w *releaseIndex) takeDue(to, segment int64, hasEnded func(waitingRow) (boo
 }
 
 func sortAsScanned(rows []waitingRow, segment int64) {
-	slices.SortFunc(rows, func(a, b waitingRow) int {
-		if c := cmp.Compare(keyenc.SegmentOf(a.time, segment), keyenc.SegmentOf(b.time, segment)); c != 0 {
-			return c
-		}
-		return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.time, b.time))
-	})
+	slices.SortFunc(rows, func(a, b waitingRow) int { return compareAsScanned(a, b, segment) })
+}
+
+func compareAsScanned(a, b waitingRow, segment int64) int {
+	if c := cmp.Compare(keyenc.SegmentOf(a.time, segment), keyenc.SegmentOf(b.time, segment)); c != 0 {
+		return c
+	}
+	return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.time, b.time))
 }
 
 // giveEnded passes each row of w.ended that has not been returned yet to the function give. It works in chunks, and

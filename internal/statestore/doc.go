@@ -65,6 +65,12 @@
 // A scan searches every buffer, so frequent scans cause early merges (stack_lag.go). If the scans of a user's key-value
 // store step over many deleted keys, as in a queue, the store keeps its remaining rows in a tree (core_live.go).
 //
+// # Slices
+//
+// A store of hopping windows may hold slices, each of which counts for many windows (window_slices.go). A queue of two
+// stacks merges them (window_slices_stack.go), for the windows that close (window_slices_release.go) and for queries
+// (window_slices_raw.go).
+//
 // # Files
 //
 // All kinds of store share the type core (core_*.go), with its write buffers (stack*.go, buffer*.go), its entry cache

@@ -39,11 +39,11 @@ func (s *WindowCore) Prefetcher() Prefetcher {
 		return listed
 	}
 	more := 0
-	if o := s.options; o.Advance > 0 {
+	if o := s.options; o.Advance > 0 && s.slicing == nil {
 		more = int(min(max(o.Size/o.Advance, 1), maxPrefetchedWindows)) - 1
 	}
 	single := s.newPrefetcher(prefetchWindows, rowsOf{more: more, nth: func(key []byte, n int) []byte {
-		s.keyBuf = s.rows.Append(s.keyBuf[:0], key, s.lastStart-int64(more-n)*s.options.Advance, 0)
+		s.keyBuf = s.rows.Append(s.keyBuf[:0], key, s.recent.last-int64(more-n)*s.options.Advance, s.recent.seq)
 		return s.keyBuf
 	}})
 	return func(keys [][]byte, later iter.Seq[[]byte]) {

@@ -23,9 +23,10 @@ import (
 type RawView struct {
 	stack *stack
 	clock *clock // nil: rows do not expire
-	// ranges returns the key ranges to scan for a Span. Each range is sorted by place. The second result is how many
-	// bytes of a stored key precede the place.
-	ranges func(k *clock, s Span) (sp span, before int)
+	// ranges returns the key ranges of a span, each sorted by place, and how many bytes of a stored key precede the
+	// place.
+	ranges  func(k *clock, s Span) (sp span, before int)
+	slicing *slicing // nil unless the rows are slices, which Scan merges into windows
 }
 
 // Readable is the [Core] of a store whose rows can be read as bytes.
@@ -83,7 +84,8 @@ func (s *KeyValueCore) Places(q Span) func([]byte) ([]byte, bool, error) {
 
 // Raw implements [Readable].
 func (s *WindowCore) Raw() RawView {
-	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return windowRanges(s.rows, s.options.Duplicates, k, q) }}
+	several := s.options.Duplicates || s.slicing != nil
+	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return windowRanges(s.rows, several, k, q) }, s.slicing}
 }
 
 // Places implements [Readable].
@@ -97,7 +99,7 @@ func (s *WindowCore) Places(q Span) func([]byte) ([]byte, bool, error) {
 
 // Raw implements [Readable].
 func (s *SessionCore) Raw() RawView {
-	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return sessionRanges(s.rows, k, q) }}
+	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return sessionRanges(s.rows, k, q) }, nil}
 }
 
 // Places implements [Readable].
@@ -244,6 +246,10 @@ func (s *stack) addedByBuffers() (n int64, err error) {
 // unless it is read to its end, or the DB cannot close.
 func (v RawView) Scan(s Span) (RawRows, error) {
 	var parts []RawRows
+	from, to := s.From, s.To
+	if v.slicing != nil {
+		s.To = v.slicing.lastFor(to)
+	}
 	drop := func() error {
 		err := closeAll(parts)
 		parts = nil
@@ -257,6 +263,7 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 				return err
 			}
 			k = k.at(m)
+			from = max(s.From, k.floor+1, 0)
 		}
 		sp, before := v.ranges(k, s)
 		if sp.only != nil {
@@ -277,6 +284,9 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 	}, drop)
 	if err != nil {
 		return nil, v.failed(errors.Join(err, drop()))
+	}
+	if v.slicing != nil {
+		return v.windowsOf(s.Merge(parts...), from, to, s.Order), nil
 	}
 	return s.Merge(parts...), nil
 }

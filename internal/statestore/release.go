@@ -20,6 +20,9 @@ func (s *WindowCore) release(to int64, fn releaser) error {
 	if s.clock.releaseIfNoneDue(to) {
 		return nil
 	}
+	if s.slicing != nil {
+		return s.releaseSlices(to, fn)
+	}
 	hasEnded := func(waitingRow) (bool, error) { return true, nil }
 	give := func(r waitingRow) error {
 		if row := s.inKeyCache(r); row != nil {

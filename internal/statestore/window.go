@@ -83,6 +83,15 @@ func (s *WindowStore[K, V]) Cell(key K, start int64) (*Cell[V], error) {
 	return cellAt[V](e), err
 }
 
+// Slice is Cell for the row that counts for the windows that start from first to last. They differ only in a store with
+// [WindowOptions.Merge].
+func (s *WindowStore[K, V]) Slice(key K, first, last int64) (*Cell[V], error) {
+	k, err := s.keys.encode(key)
+	s.c.recent = s.c.sliceOf(first, last)
+	e, err := s.c.sliceCell(k, err, s.c.recent)
+	return cellAt[V](e), err
+}
+
 // Get returns the value of the row of key and start. ok is false if there is none. Not for stores with
 // Duplicates.
 func (s *WindowStore[K, V]) Get(key K, start int64) (v V, timestamp int64, ok bool, err error) {
@@ -136,19 +145,35 @@ func (s *WindowStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
 
 // Await registers the new row of key and start, so that Release finds it. It is for stores with UntilReleased. Cells
 // stay valid.
-func (s *WindowStore[K, V]) Await(key K, start int64) error {
+func (s *WindowStore[K, V]) Await(key K, start int64) error { return s.AwaitSlice(key, start, start) }
+
+// AwaitSlice is Await for a row of [WindowStore.Slice]. Its first window must not have been released.
+func (s *WindowStore[K, V]) AwaitSlice(key K, first, last int64) error {
 	k, err := s.keys.encode(key)
-	return s.c.await(k, err, start)
+	return s.c.awaitSlice(k, err, first, last)
 }
 
-// Release calls fn once for each row whose start is not after to, until fn fails. These rows may expire
+// Release calls fn once for each window whose start is not after to, until fn fails. These rows may expire
 // from then on. It is for stores with UntilReleased. fn must not change the store.
 func (s *WindowStore[K, V]) Release(to int64, fn func(key K, start int64, v V, timestamp int64) error) error {
-	return s.c.release(to, func(k []byte, start, _ int64, v slab.Ref, timestamp int64) error {
+	return s.c.release(to, s.decoding(fn))
+}
+
+// OnMergeFailure sets the function that Release calls for a window whose slices cannot be merged, in place of fn.
+// Default: Release returns the error.
+func (s *WindowStore[K, V]) OnMergeFailure(fn func(error) error) { s.c.mergeFailed = fn }
+
+// EachWindow calls fn for each window, in the order of All, until fn fails. Unlike All, it merges slices.
+func (s *WindowStore[K, V]) EachWindow(fn func(key K, start int64, v V, timestamp int64) error) error {
+	return s.c.eachWindow(s.decoding(fn))
+}
+
+func (s *WindowStore[K, V]) decoding(fn func(key K, start int64, v V, timestamp int64) error) releaser {
+	return func(k []byte, start, _ int64, v slab.Ref, timestamp int64) error {
 		key, err := s.keys.decode(k)
 		if err != nil {
 			return err
 		}
 		return fn(key, start, *slab.As[V](v), timestamp)
-	})
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 	"github.com/millrace/millrace/internal/statestore/slab"
 	"github.com/millrace/millrace/window"
@@ -41,8 +42,12 @@ type WindowOptions struct {
 	// data.
 	Listed bool
 	// Advance is the time between the starts of hopping windows, in ms. It is a hint that each record looks up its rows in
-	// all of them, the earliest first. It changes nothing that is stored.
+	// all of them, the earliest first. Without Merge, it changes nothing that is stored.
 	Advance int64
+	// Merge makes the rows slices of hopping windows (window_slices.go). It sets *now to the merge of *a and *b, and
+	// returns true. now may be a. It must ignore order, and modify nothing that the values point to. Such a store needs
+	// UntilReleased, and only Release, EachWindow and Raw read its windows.
+	Merge func(now, a, b any) bool
 }
 
 // End returns the end of the window that begins at start.
@@ -60,8 +65,12 @@ type WindowCore struct {
 	options WindowOptions
 	rows    keyenc.Window
 
-	lastStart int64 // window start in the last call of Cell
-	usage     usage
+	recent slice // the row in the last call of Cell
+	usage  usage
+
+	slicing     *slicing // nil: each window has a row
+	stacks      stackCache
+	mergeFailed func(error) error // see [WindowStore.OnMergeFailure]
 }
 
 var _ interface {
@@ -75,6 +84,10 @@ func newWindowCore(name string, keys, values Codec, rows *slab.Type, w WindowOpt
 	s.init(name, keys, values, rows, base, opt, newClock(s.rows, keptFor(w.Retention, w.Needed), length))
 	if w.UntilReleased {
 		s.hold()
+	}
+	if w.Merge != nil {
+		s.slicing = &slicing{size: w.Size, advance: w.Advance, merge: w.Merge, values: &s.values}
+		s.mergeFailed = s.failed
 	}
 	if w.Duplicates || w.Listed {
 		s.useKeyCache(w.Needed)
@@ -101,6 +114,9 @@ func (s *WindowCore) Serdes() string {
 	if windowspec.Time(s.options.Calendar).IsCalendar() {
 		text += "," + windowspec.Time(s.options.Calendar).CalendarName()
 	}
+	if s.slicing != nil {
+		text = storeformat.InSlices(text, s.options.Advance)
+	}
 	return text
 }
 
@@ -111,28 +127,35 @@ var errDuplicates = errors.New("state: the operation is not supported by a store
 
 // The methods below that take a key and an error take the results of [typedKeys.encode], and return that error.
 
-// seek sets keyBuf to the only row of a key and a start.
-func (s *WindowCore) seek(key []byte, err error, start int64) error {
+// seek sets keyBuf to a row of a key.
+func (s *WindowCore) seek(key []byte, err error, r slice) error {
 	if s.options.Duplicates {
 		return s.failed(errDuplicates)
 	}
 	if err := s.ready(err); err != nil {
 		return err
 	}
-	s.keyBuf = s.rows.Append(s.keyBuf[:0], key, start, 0)
+	s.keyBuf = s.rows.Append(s.keyBuf[:0], key, r.last, r.seq)
 	return nil
 }
 
 func (s *WindowCore) cellOf(key []byte, err error, start int64) (*entry, error) {
-	if err := s.seek(key, err, start); err != nil {
+	if s.slicing != nil {
+		return nil, s.failed(errSliced)
+	}
+	s.recent = slice{last: start}
+	return s.sliceCell(key, err, s.recent)
+}
+
+func (s *WindowCore) sliceCell(key []byte, err error, r slice) (*entry, error) {
+	if err := s.seek(key, err, r); err != nil {
 		return nil, err
 	}
-	s.lastStart = start
-	return s.rowCell(start)
+	return s.rowCell(r.last)
 }
 
 func (s *WindowCore) existing(key []byte, err error, start int64) (*entry, error) {
-	if err := s.seek(key, err, start); err != nil || start <= s.clock.floor {
+	if err := s.seek(key, err, slice{last: start}); err != nil || start <= s.clock.floor {
 		return nil, err
 	}
 	s.indexLoose()

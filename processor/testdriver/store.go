@@ -66,10 +66,10 @@ type WindowEntry[K, V any] struct {
 func (d *Driver) AllWindows[K, V any](h state.Windows[K, V]) (all []WindowEntry[K, V]) {
 	d.tb.Helper()
 	for _, s := range storesOf[*statestore.WindowStore[K, V]](d, h.Name()) {
-		sc := s.All(statestore.Forward)
-		all = appendEntries(all, d, h.Name(), sc, func() WindowEntry[K, V] {
-			return WindowEntry[K, V]{sc.Key(), sc.Start(), s.Options().End(sc.Start()), sc.Value(), sc.Timestamp()}
-		})
+		d.check("scan store "+h.Name(), s.EachWindow(func(key K, start int64, v V, timestamp int64) error {
+			all = append(all, WindowEntry[K, V]{key, start, s.Options().End(start), v, timestamp})
+			return nil
+		}))
 	}
 	return all
 }

@@ -66,8 +66,10 @@ func (c comparison) globalStore(it *Item, old, now *store) {
 func (c comparison) keptStore(it *Item, old, now *store) {
 	if c.detailed {
 		c.checkFormat(it, old, now)
-	} else if storeformat.Upgrades(now.Encodings) > 0 { // a release that describes only names has no upgrades
+	} else if storeformat.Upgrades(storeformat.WithoutSlices(now.Encodings)) > 0 { // a release that describes only names has no upgrades
 		upgrade(it)
+	} else if storeformat.HasSlices(now.Encodings) {
+		addSlices(it)
 	} else if storeformat.Upgrades(old.Encodings) > 0 {
 		refuseRollback(it)
 	}
@@ -115,8 +117,11 @@ func (c comparison) checkFormat(it *Item, old, now *store) {
 		it.refuse("its retention changes from an unusual value, which the format check at startup does not recognize", rebuildOnce)
 		return
 	}
-	if storeformat.Upgrades(is) > storeformat.Upgrades(was) {
+	if storeformat.Upgrades(storeformat.WithoutSlices(is)) > storeformat.Upgrades(storeformat.WithoutSlices(was)) {
 		upgrade(it)
+	}
+	if storeformat.HasSlices(is) && !storeformat.HasSlices(was) {
+		addSlices(it)
 	}
 	changes := c.fields(was, is, plan.KeysIn(c.now.allEncodings(), now.Encodings))
 	for _, what := range changes.Lost {
@@ -135,6 +140,12 @@ func upgrade(it *Item) {
 	it.keepsApart("is upgraded")
 }
 
+func addSlices(it *Item) {
+	it.becomes(Upgraded)
+	it.note("its windows are kept in slices from now on, beside the old rows; the old version can't read slices", "keep the windows and window.OnClose in all later versions")
+	it.keepsApart("gets slices")
+}
+
 func refuseRollback(it *Item) {
 	it.refuse("its rows were written with an upgrade that the new version lacks or has altered", "keep each serde.Upgrade and its old type as they are, and add the next one with Then")
 }
@@ -147,11 +158,13 @@ func (c comparison) explainFormatChange(it *Item, old, now *store) {
 		it.refuse(fmt.Sprintf("it was a %s store and is a %s store now", old.Kind, now.Kind), "keep its kind, "+orRename)
 	case old.Rules.Windows != now.Rules.Windows:
 		it.refuse(windowsChange(old.Rules, now.Rules), "keep the windows, "+orRename)
-	case storeformat.Upgrades(old.Encodings) > 0:
+	case storeformat.HasSlices(old.Encodings) && !storeformat.HasSlices(now.Encodings):
+		it.refuse("its windows are kept in slices, which the new version can't read", "keep window.OnClose and the aggregator, and do not join the table, "+orRename)
+	case storeformat.Upgrades(storeformat.WithoutSlices(old.Encodings)) > 0:
 		refuseRollback(it)
 	case c.onlyRenamed(old.Encodings, now.Encodings):
 		it.refuse(what+": the type has another name and the same fields", rebuildOnce)
-	case storeformat.Upgrades(now.Encodings) > 0:
+	case storeformat.Upgrades(storeformat.WithoutSlices(now.Encodings)) > 0:
 		it.refuse(what, "start the upgrade from the stored encoding: pass that to serde.UpgradeWith, and set its Name if needed")
 	default:
 		it.refuse(what, "keep the keys and convert the values with serde.Upgrade, "+orRename)

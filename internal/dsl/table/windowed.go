@@ -28,7 +28,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	untypedKeys := in.KeySerde(what)
 	updater, results := updater.prepare(in, o, what)
 	keys, values := serdeconv.Restore[K](untypedKeys), serdeconv.Restore[A](results)
-	def, life := windowStore(in.T, name, keys, values, spec, o)
+	def, life := windowStore(in.T, name, keys, values, spec, updater, o)
 	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
 		next = updater.sharing(next)
@@ -55,7 +55,11 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 		if o.Emit == window.OnClose {
 			t.closing = newCloseScanner(env, name, t.store.ObservedTime(), spec.GraceMs())
 			t.store.Released(t.lastEnded(t.closing.before(0)))
-			t.close = t.sendClosed
+			t.close, t.sliced = t.sendClosed, t.store.Options().Merge != nil
+			t.store.OnMergeFailure(func(err error) error {
+				_, err = env.Failed(n, plan.Processing, 0, err)
+				return err
+			})
 			env.AtTime(n, t.nextClose, t.atTime)
 		}
 		if o.Emit == window.OnCommit {
@@ -96,7 +100,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 }
 
 // windowStore registers the store of an aggregation over time windows. life is the value for [closeRule].life.
-func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec windowspec.Time, o Options) (def *plan.Store, life int64) {
+func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[K], values serde.Serde[A], spec windowspec.Time, updater Updater, o Options) (def *plan.Store, life int64) {
 	// The layout of a store depends on its retention, so the default grace period is added to Needed, not to Retention.
 	w := statestore.WindowOptions{Size: spec.SizeMs(), Retention: retention(t, o, spec.RetentionMs()-spec.DefaultGraceMs(), fmt.Sprintf("store %q", name)), UntilReleased: o.Emit == window.OnClose}
 	doneAfter, advance := int64(0), int64(1)
@@ -113,14 +117,24 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 	}
 	// The store's time is the start of the latest window. A calendar window may be longer than its size.
 	life = max(w.Retention, w.Needed) + 2*spec.LengthMs()
-	return plan.GraphOf(t).AddStore(&plan.Store{
-		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, doneAfter),
+	g, rows := plan.GraphOf(t), closingRows(name, keys.Suffix, o, doneAfter)
+	if maySlice(spec, o.Emit, updater) {
+		rows.Format, rows.Slices = plan.SliceRows, &plan.Slices{SizeMs: w.Size, AdvanceMs: advance, KeptMs: max(w.Retention, w.Needed)}
+	}
+	merge := updater.Merge
+	def = &plan.Store{
+		Name: name, Site: plan.Site(), Rows: rows,
 		Rules: plan.Rules{Windows: windowsOf(spec), GraceMs: spec.GraceMs()},
 		Java:  plan.Java{Same: true, Advance: advance},
 		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
+			w := w
+			if rows.Slices != nil && hasOneUser(g, def) { // joins are defined after the aggregation
+				w.Merge = merge
+			}
 			return statestore.CoreOf(statestore.OpenWindow(name, keys, values, w, base, opt))
 		},
-	}), life
+	}
+	return g.AddStore(def), life
 }
 
 // A timeAggregation is an aggregation over time windows in one task.
@@ -136,6 +150,7 @@ type timeAggregation[K, A any] struct {
 	length         int64 // see [windowspec.Time.LengthMs]
 	updater        typedUpdater[A]
 	emit           window.EmitMode
+	sliced         bool                                     // a record updates one row for all its windows
 	updated        flow.Next[window.Key[K], flow.Change[A]] // nil if updates are not forwarded
 	store          *statestore.WindowStore[K, A]
 	observed       *int64 // the operator's time
@@ -199,22 +214,24 @@ func (t *timeAggregation[K, A]) take(r *flow.Record, closed int64) error {
 	}
 	if first+length <= closed { // the record counts once, however many windows it misses
 		t.env.DropLate(t.node, closed-first-length+1)
+		first += (closed-first-length)/t.advance*t.advance + t.advance
+	}
+	if t.sliced && first <= last {
+		return t.update(r, first, last, last+length)
 	}
 	for start := first; start <= last; start += t.advance {
-		if start+length <= closed {
-			continue
-		}
-		if err := t.update(r, start, start+length); err != nil {
+		if err := t.update(r, start, start, start+length); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// update adds r to the window from start to end.
-func (t *timeAggregation[K, A]) update(r *flow.Record, start, end int64) error {
+// update adds r to the row of the window from start to end. If first is before start, the row is a slice that also
+// counts for the windows from first on.
+func (t *timeAggregation[K, A]) update(r *flow.Record, first, start, end int64) error {
 	t.store.Observe(start)
-	c, err := t.store.Cell(*r.Key.(*K), start)
+	c, err := t.store.Slice(*r.Key.(*K), first, start)
 	if err != nil {
 		return err
 	}
@@ -223,7 +240,7 @@ func (t *timeAggregation[K, A]) update(r *flow.Record, start, end int64) error {
 	case old.OK:
 		ts = max(ts, c.Timestamp)
 	case t.emit == window.OnClose:
-		if err := t.store.Await(*r.Key.(*K), start); err != nil {
+		if err := t.store.AwaitSlice(*r.Key.(*K), first, start); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -84,8 +85,12 @@ func cut(text string) (before string, versions []string, after string) {
 	return before, strings.SplitN(list, between, MaxVersions), after
 }
 
-// Upgrades counts the upgrades in a fingerprint or in the name of an encoding.
+// Upgrades counts the upgrades in a fingerprint or in the name of an encoding. Slices count as one: they too can be
+// added to a store but never removed, and a program without them would misread the rows.
 func Upgrades(text string) (n int) {
+	if HasSlices(text) {
+		n++
+	}
 	for _, versions, rest := cut(text); versions != nil; _, versions, rest = cut(rest) {
 		n += len(versions) - 1
 	}
@@ -107,12 +112,31 @@ func KeysInUTC(name string) string { return strings.TrimSuffix(name, ")") + inUT
 // HasKeysInUTC reports whether a fingerprint contains an encoding that [KeysInUTC] has named.
 func HasKeysInUTC(fingerprint string) bool { return strings.Contains(fingerprint, inUTC) }
 
-// Readable takes a fingerprint or the name of an encoding. It returns that text, followed by all the spellings that the
-// text may have had before its upgrades or in earlier releases.
+// slicesPattern matches the end of the encodings of a store of slices, also within a fingerprint.
+var slicesPattern = regexp.MustCompile(`,slices1=\d+(\)?)$`)
+
+// InSlices returns the encodings of a window store, for rows that are slices of version 1. advance is in ms.
+func InSlices(serdes string, advance int64) string {
+	return fmt.Sprintf("%s,slices1=%d", serdes, advance)
+}
+
+// HasSlices reports whether a fingerprint or the encodings of a store are those of slices.
+func HasSlices(text string) bool {
+	return strings.Contains(text, ",slices1=") && slicesPattern.MatchString(text)
+}
+
+// WithoutSlices returns a fingerprint or the encodings of a store as they are with a row per window.
+func WithoutSlices(text string) string { return slicesPattern.ReplaceAllString(text, "$1") }
+
+// Readable returns a form or the name of an encoding, followed by all that it may have been before its upgrades, or in
+// earlier releases.
 func Readable(text string) []string {
 	all := beforeUpgrades(text)
 	for _, old := range asReleased(text) {
 		all = append(all, beforeUpgrades(old)...)
+	}
+	if HasSlices(text) {
+		all = append(all, Readable(WithoutSlices(text))...)
 	}
 	if HasKeysInUTC(text) {
 		all = append(all, Readable(strings.ReplaceAll(text, inUTC, ")"))...)

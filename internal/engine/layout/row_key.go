@@ -24,6 +24,7 @@ const (
 var RowKeys = map[plan.RowFormat]RowKey{
 	plan.KeyValueRows:     margins{}.key,
 	plan.WindowRows:       margins{0, WindowEnd}.key,
+	plan.SliceRows:        margins{0, WindowEnd}.key,
 	plan.SessionRows:      margins{0, SessionEnd}.key,
 	plan.ListRows:         listKey,
 	plan.HeldRows:         byFirstByte{{1, 0}, {9, 0}}.key,

@@ -10,7 +10,7 @@ import (
 
 // Windows returns the stores of time windows, sessions and count windows, and the buffers of stream joins.
 func (l *Layout) Windows() []Store {
-	formats := []plan.RowFormat{plan.WindowRows, plan.SessionRows, plan.CountRows}
+	formats := []plan.RowFormat{plan.WindowRows, plan.SliceRows, plan.SessionRows, plan.CountRows}
 	return slices.DeleteFunc(slices.Clone(l.Stores), func(s Store) bool {
 		// The history of a versioned table has the format of windows.
 		history := slices.ContainsFunc(l.Stores, func(table Store) bool {

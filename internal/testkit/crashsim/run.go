@@ -184,6 +184,29 @@ func (r *Run) Crash() {
 	}
 }
 
+// Upgrade is Crash, but the tasks restart with another version of the topology. It has the same sub-topologies.
+func (r *Run) Upgrade(top *processor.Topology) {
+	r.t.Helper()
+	p, err := plan.GraphOf(top).Build()
+	r.must(err)
+	for i, l := range r.tasks {
+		l.sub = p.Subs[i/int(r.cfg.Partitions)]
+		l.crash()
+	}
+}
+
+// Store returns a store of the first task that has it. It is valid until the task runs again.
+func (r *Run) Store(name string) statestore.Core {
+	r.t.Helper()
+	for _, l := range r.tasks {
+		if s := l.task.Store(name); s != nil {
+			return s
+		}
+	}
+	r.t.Fatalf("the topology has no store %q", name)
+	return nil
+}
+
 // Read returns all committed records of a topic, partition by partition.
 func (r *Run) Read[K, V any](from topic.Topic[K, V]) []processor.Record[K, V] {
 	r.t.Helper()

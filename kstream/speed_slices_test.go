@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kstream_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/window"
+)
+
+// BenchmarkOverlap compares windows of an hour by a second with tumbling windows of a second, both emitted on close.
+// The two have the same number of results: one per key and second. There are 1,000 records a second, so with 1,000 keys
+// the time is that of a record and its result. The first hour is not measured.
+func BenchmarkOverlap(b *testing.B) {
+	for _, keys := range []int64{10, 100, 1000} {
+		for _, size := range []time.Duration{time.Second, time.Minute, time.Hour} {
+			b.Run(fmt.Sprintf("keys=%d/size=%v", keys, size), func(b *testing.B) {
+				s := newSpeedTask(b, func(in, _ *kstream.KStream[int64, int64]) {
+					in.GroupByKey().Windowed(window.Hopping(size, time.Second)).Emit(window.OnClose).Count("n").To(topic.Of[window.Key[int64], int64]("out"))
+				})
+				for s.keys = keys; s.at < size.Milliseconds(); {
+					s.run(b, false)
+				}
+				for b.Loop() {
+					s.run(b, false)
+				}
+				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/5000, "ns/record")
+			})
+		}
+	}
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package query_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/query"
+	"github.com/millrace/millrace/window"
+)
+
+// startHopping counts clicks in windows of 20 s by a second. On close, they are kept in slices.
+func startHopping(t *testing.T, emit window.EmitMode, cfg millrace.Config) (*running, query.WindowRows[string, int64]) {
+	t.Helper()
+	top := processor.NewTopology("hopping")
+	counts := kstream.From(top, clicks).GroupByKey().Windowed(window.Hopping(20*time.Second, time.Second)).Emit(emit).Count("counts", ktable.Retention(time.Hour))
+	i := start(t, top, cfg)
+	return i, query.Windows(i.App, counts)
+}
+
+func TestAWatchOfSlicesYieldsWindows(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	first, counts := startHopping(t, window.OnClose, millrace.Config{Listen: "127.0.0.1:0", HTTP: "127.0.0.1:0", Partitions: 4})
+	second, _ := startHopping(t, window.OnClose, millrace.Config{Brokers: []string{first.BrokerAddr()}, HTTP: "127.0.0.1:0"})
+	awaitTasks(ctx, t, 2, first.App, second.App)
+	const from, to = 90_000, 103_000
+	want, got := map[window.Key[string]]int64{}, map[window.Key[string]]int64{}
+	clickAll := func(at int64) (after []query.Option) {
+		for n := range 8 {
+			user := fmt.Sprint("user", n)
+			partition, offset := first.put(t, clicks, user, "p", at)
+			after = append(after, query.After("clicks", partition, offset))
+			for start := max(at-19_000, from); start <= min(at, to); start += 1000 {
+				want[window.Key[string]{Key: user, Start: start, End: start + 20_000}]++
+			}
+		}
+		return after
+	}
+	for c, err := range counts.Watch(ctx, opt.None[string](), opt.None[string](), time.UnixMilli(from), time.UnixMilli(to), clickAll(100_000)...) {
+		if err != nil {
+			t.Fatalf("%v after %v, want %v", err, got, want)
+		}
+		if len(got) == 0 {
+			clickAll(101_000)
+			clickAll(115_000)
+		}
+		if c.Value < got[c.Key] || c.Value > want[c.Key] || c.Deleted {
+			t.Fatalf("got %+v after %d, want up to %d", c, got[c.Key], want[c.Key])
+		}
+		if got[c.Key] = c.Value; maps.Equal(got, want) {
+			break
+		}
+	}
+	for k, n := range want {
+		if got, ok, err := counts.Get(ctx, k.Key, time.UnixMilli(k.Start)); got != n || !ok || err != nil {
+			t.Fatalf("Get(%v) = %d, %v, %v, want %d", k, got, ok, err, n)
+		}
+	}
+}
+
+func TestAStoreTakesSlicesAndThenRejectsAProgramWithout(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	cfg := millrace.Config{Data: t.TempDir(), Partitions: 1}
+	for n, emit := range []window.EmitMode{window.OnUpdate, window.OnClose} {
+		i, counts := startHopping(t, emit, cfg)
+		partition, offset := i.put(t, clicks, "user", "p", 100_000)
+		if got, _, err := counts.Get(ctx, "user", time.UnixMilli(95_000), query.After("clicks", partition, offset)); got != int64(n+1) || err != nil {
+			t.Fatalf("Get = %d, %v, want %d", got, err, n+1)
+		}
+		i.stop()
+	}
+	for _, cfg.Engine.OnStoreChange = range []processor.OnStoreChange{processor.RefuseStore, processor.RebuildStore} {
+		i, _ := startHopping(t, window.OnUpdate, cfg)
+		select {
+		case <-i.App.Done():
+		case <-ctx.Done():
+		}
+		if _, ok := errors.AsType[*processor.StoreChangedError](i.App.Err()); !ok {
+			t.Errorf("with %v, the application ends with %v", cfg.Engine.OnStoreChange, i.App.Err())
+		}
+		i.stop()
+	}
+}
