@@ -184,6 +184,9 @@ func (b *bench) run(ctx context.Context, out string) (err error) {
 		}
 		err = os.RemoveAll(b.dir)
 	}()
+	if len(b.only) > 0 && b.only[0] == "ordinary" {
+		return b.ordinaryJobs(ctx, out)
+	}
 	r := &report{kind: b.kind(), machine: machine(ctx), cpus: b.cpus, other: b.other}
 	if group := b.standalone(); group != nil {
 		if err := group(ctx, r); err != nil { // keep the results so far

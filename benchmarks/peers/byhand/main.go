@@ -1,193 +1,122 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Program byhand is the loop that a Go engineer would write without a framework, with at-least-once semantics. It uses
-// a franz-go consumer group and a Go map. At each commit interval it produces the changed keys to a changelog and
-// commits the offsets. It implements the "pass" and "count" topologies of benchmarks/app and takes the same commands.
+// Program byhand runs the ordinary jobs (benchmarks/ordinary) as a franz-go loop without a framework. It shows the least
+// that a steady flow can cost if its results may be a second late, as Flink's are.
 //
-// It does not restore state, move state in a rebalance, or handle late records or errors, so it shows the minimum cost
-// of the job.
+// It fetches once a second, and commits a transaction only if there are results. The transaction has the results, the
+// changed state for a changelog, and the offsets. One process reads all partitions, so there is no repartition topic.
+// The program cannot restore its state, share its work, or handle late records.
 package main
 
 import (
-	"bufio"
+	"cmp"
 	"context"
-	"encoding/binary"
+	"encoding/json/v2"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"os/signal"
 	"runtime/debug"
-	"strings"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-type config struct {
-	brokers         []string
-	topology, input string
-	folded          bool
-	commit, linger  time.Duration
-}
+const (
+	partitions = 4
+	fetchBytes = 32 << 20 // more than a second of input, so that each fetch waits for its whole second
+)
 
 func main() {
-	var cfg config
-	brokers := flag.String("brokers", "", "addresses of the cluster")
-	flag.StringVar(&cfg.topology, "topology", "", "pass or count")
-	flag.StringVar(&cfg.input, "input", "", "the input topic")
-	flag.BoolVar(&cfg.folded, "folded", false, "send results on once a commit, not with every update")
-	flag.DurationVar(&cfg.commit, "commit", 100*time.Millisecond, "the commit interval")
-	flag.DurationVar(&cfg.linger, "linger", 10*time.Millisecond, "the producer's linger")
+	broker := flag.String("brokers", "", "the `address` of the broker")
+	name := flag.String("job", "", "the `name` of the job")
+	id := flag.String("id", "", "the application `id`, with which the names of all topics begin")
 	flag.Parse()
-	cfg.brokers = strings.Split(*brokers, ",")
-	if os.Getenv("GOGC") == "" { // the same as Millrace's side with a small heap
-		debug.SetGCPercent(400)
-	}
-	if err := serve(cfg); err != nil {
+	debug.SetGCPercent(400) // as millrace.Main does for a small heap
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	if err := run(ctx, *broker, *name, *id); ctx.Err() == nil {
 		fmt.Fprintln(os.Stderr, "byhand:", err)
 		os.Exit(1)
 	}
 }
 
-func serve(cfg config) error {
-	var l *loop
-	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
-		switch words := strings.Fields(commands.Text()); words[0] {
-		case "run":
-			var err error
-			if l, err = start(cfg, words[1], words[2]); err != nil {
-				return err
-			}
-			fmt.Println("running")
-		case "stop":
-			if err := l.stop(); err != nil {
-				return err
-			}
-			fmt.Println("stopped")
-		}
-	}
-	return nil
-}
-
-// A loop is one run of the job.
+// A loop collects the records of the next transaction.
 type loop struct {
-	cfg               config
-	client            *kgo.Client
-	output, changelog string
-
-	counts map[string]int64 // of all partitions of this process
-	dirty  map[string]time.Time
-
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-	err    error
+	id      string
+	results []*kgo.Record
+	changed map[string]*customer // by key
 }
 
-func start(cfg config, id, output string) (*loop, error) {
-	l := &loop{cfg: cfg, output: output, changelog: id + "-counts-changelog", counts: map[string]int64{}, dirty: map[string]time.Time{}}
-	l.ctx, l.cancel = context.WithCancel(context.Background())
-	joined := make(chan struct{}, 16)
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(cfg.brokers...),
-		kgo.ConsumerGroup(id),
-		kgo.ConsumeTopics(cfg.input),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.DisableAutoCommit(),
-		kgo.ProducerLinger(cfg.linger),
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { joined <- struct{}{} }),
-	)
+func (l *loop) emit(key string, value []byte) {
+	l.results = append(l.results, &kgo.Record{Topic: l.id + "-results", Key: []byte(key), Value: value})
+}
+
+// run returns when it fails or ctx ends.
+func run(ctx context.Context, broker, name, id string) error {
+	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(broker), kgo.TransactionalID(id), kgo.ConsumerGroup(id),
+		kgo.ConsumeTopics(id+"-orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(time.Second),
+		kgo.FetchMinBytes(fetchBytes), kgo.FetchMaxPartitionBytes(fetchBytes), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
-		return nil, err
-	}
-	l.client = client
-	if cfg.topology == "count" {
-		compact := "compact"
-		adm := kadm.NewClient(client)
-		if _, err := adm.CreateTopic(l.ctx, 4, 1, map[string]*string{"cleanup.policy": &compact}, l.changelog); err != nil {
-			return nil, err
-		}
-	}
-	l.done.Add(1)
-	go l.run()
-	<-joined
-	return l, nil
-}
-
-func (l *loop) stop() error {
-	l.cancel()
-	l.done.Wait()
-	l.client.CloseAllowingRebalance()
-	return l.err
-}
-
-func (l *loop) run() {
-	defer l.done.Done()
-	next := time.Now().Add(l.cfg.commit)
-	for l.ctx.Err() == nil {
-		poll, cancel := context.WithDeadline(l.ctx, next)
-		fetches := l.client.PollRecords(poll, 10_000)
-		cancel()
-		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
-			l.err = err
-			return
-		}
-		fetches.EachRecord(l.process)
-		if now := time.Now(); !now.Before(next) {
-			if err := l.commit(); err != nil && l.ctx.Err() == nil {
-				l.err = err
-				return
-			}
-			next = now.Add(l.cfg.commit)
-		}
-	}
-}
-
-func (l *loop) process(r *kgo.Record) {
-	switch l.cfg.topology {
-	case "pass":
-		if r.Value[0] != '0' {
-			l.produce(&kgo.Record{Topic: l.output, Key: r.Key, Value: r.Value[8:], Headers: r.Headers, Timestamp: r.Timestamp})
-		}
-	default:
-		key := string(r.Key)
-		n := l.counts[key] + 1
-		l.counts[key] = n
-		l.dirty[key] = r.Timestamp
-		if !l.cfg.folded {
-			l.write(l.output, r.Key, n, r.Timestamp)
-		}
-	}
-}
-
-// write writes a count to the changelog or to the output.
-func (l *loop) write(topic string, key []byte, n int64, ts time.Time) {
-	value := binary.BigEndian.AppendUint64(make([]byte, 0, 8), uint64(n))
-	l.produce(&kgo.Record{Topic: topic, Key: key, Value: value, Timestamp: ts})
-}
-
-func (l *loop) produce(r *kgo.Record) {
-	l.client.Produce(context.Background(), r, func(_ *kgo.Record, err error) {
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "byhand: produce:", err)
-			os.Exit(1)
-		}
-	})
-}
-
-func (l *loop) commit() error {
-	for key, ts := range l.dirty {
-		l.write(l.changelog, []byte(key), l.counts[key], ts)
-		if l.cfg.folded {
-			l.write(l.output, []byte(key), l.counts[key], ts)
-		}
-	}
-	clear(l.dirty)
-	if err := l.client.Flush(l.ctx); err != nil {
 		return err
 	}
-	return l.client.CommitUncommittedOffsets(l.ctx)
+	defer session.Close()
+	adm := kadm.NewClient(session.Client())
+	if _, err := adm.CreateTopic(ctx, partitions, 1, map[string]*string{"cleanup.policy": new("compact")}, id+"-changelog"); err != nil {
+		return err
+	}
+	l := &loop{id: id, changed: map[string]*customer{}}
+	j, err := newJob(name, l)
+	if err == nil && name == "join" {
+		err = j.loadTable(ctx, adm, broker, id+"-customers")
+	}
+	var waiting []order // for their turn in event time
+	var times [partitions]int64
+	for err == nil {
+		fetches := session.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		for r := range fetches.RecordsAll() {
+			o := order{time: r.Timestamp.UnixMilli()}
+			if err := json.Unmarshal(r.Value, &o); err != nil {
+				return err
+			}
+			waiting, times[r.Partition] = append(waiting, o), o.time
+		}
+		slices.SortFunc(waiting, func(a, b order) int { return cmp.Compare(a.time, b.time) })
+		watermark, n := slices.Min(times[:])-j.grace, 0
+		for ; n < len(waiting) && waiting[n].time < watermark; n++ {
+			j.add(waiting[n])
+		}
+		waiting = slices.Delete(waiting, 0, n)
+		j.advance(watermark)
+		if len(l.results) > 0 {
+			err = l.commit(ctx, session)
+		}
+	}
+	return err
+}
+
+func (l *loop) commit(ctx context.Context, session *kgo.GroupTransactSession) error {
+	records := l.results
+	for key, c := range l.changed {
+		records = append(records, &kgo.Record{Topic: l.id + "-changelog", Key: []byte(key), Value: c.encode()})
+	}
+	l.results = nil
+	clear(l.changed)
+	if err := session.Begin(); err != nil {
+		return err
+	}
+	if err := session.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return err
+	}
+	committed, err := session.End(ctx, kgo.TryCommit)
+	if err == nil && !committed {
+		return errors.New("a transaction was aborted")
+	}
+	return err
 }

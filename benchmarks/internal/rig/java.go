@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rig
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
+)
+
+// KeepCompilers is a JVM option that keeps the JIT compiler threads alive, so that [Used] sees all their CPU time.
+const KeepCompilers = "-XX:-UseDynamicNumberOfCompilerThreads"
+
+// FlinkVersion must match benchmarks/peers/flink/pom.xml.
+const FlinkVersion = "2.3.0"
+
+// StreamsCommand compiles a Kafka Streams program of benchmarks/peers into dir, and returns the command that runs it.
+func StreamsCommand(ctx context.Context, dir, class string) ([]string, error) {
+	jars, err := kafkanode.Classpath()
+	if err != nil {
+		return nil, fmt.Errorf("get the jars of Kafka Streams: %w", err)
+	}
+	return javaCommand(ctx, dir, jars, filepath.Join("src", "main", "java"), class)
+}
+
+// FlinkCommand compiles a Flink program of benchmarks/peers into dir, and returns the command that runs it.
+func FlinkCommand(ctx context.Context, dir, class string) ([]string, error) {
+	jars, err := kafkanode.Jars("flink", "Apache Flink (200 MB)", "benchmarks", "peers", "flink", "pom.xml")
+	if err != nil {
+		return nil, fmt.Errorf("get the jars of Flink: %w", err)
+	}
+	return javaCommand(ctx, dir, filepath.Join(jars, "*"), "flink", class)
+}
+
+// javaCommand compiles a class in a subdirectory of benchmarks/peers. The JVM uses G1 and chooses its own heap size.
+func javaCommand(ctx context.Context, dir, jars, source, class string) ([]string, error) {
+	source, classes := filepath.Join("benchmarks", "peers", source), filepath.Join(dir, class)
+	javac := exec.CommandContext(ctx, "javac", "-J-XX:TieredStopAtLevel=1", "--release", "25", "-nowarn", "-cp", jars,
+		"-sourcepath", source, "-d", classes, filepath.Join(source, class+".java"))
+	if text, err := javac.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("compile %s.java, which needs JDK 25: %w\n%s", class, err, text)
+	}
+	logging := filepath.Join(dir, "log4j2.yaml")
+	if err := kafkanode.WriteLogging(logging); err != nil {
+		return nil, err
+	}
+	classpath := classes + string(os.PathListSeparator) + jars
+	return append([]string{"java"}, kafkanode.CommandLine([]string{"-XX:+UseG1GC", KeepCompilers}, logging, classpath, class)...), nil
+}
