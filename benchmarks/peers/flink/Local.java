@@ -2,19 +2,24 @@
 
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.LocalDateTime;
+import java.time.ZoneOffset;
 import java.util.List;
 import org.apache.flink.configuration.Configuration;
-import org.apache.flink.core.execution.JobClient;
-import org.apache.flink.runtime.client.JobCancellationException;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
+import org.apache.flink.table.annotation.DataTypeHint;
+import org.apache.flink.table.api.bridge.java.StreamTableEnvironment;
+import org.apache.flink.table.functions.ScalarFunction;
 import org.apache.flink.util.ExceptionUtils;
 
 /** Runs Flink inside this process, with its state on the heap and all its ports on the loopback interface. */
-final class Local {
+public final class Local {
+  static final int PARALLELISM = 2;
+
   private Local() {}
 
   /** Returns the settings of a job that keeps its files in a directory. */
-  static Configuration configuration(String directory, String checkpointInterval) throws Exception {
+  static Configuration configuration(String directory) throws Exception {
     Path files = Files.createDirectories(Path.of(directory).toAbsolutePath());
     Configuration c = new Configuration();
     for (String host : List.of("jobmanager.bind-host", "jobmanager.rpc.address", "rest.address", "rest.bind-address",
@@ -24,7 +29,7 @@ final class Local {
     c.setString("rest.bind-port", "0");
     c.setString("io.tmp.dirs", files.toString());
     c.setString("execution.checkpointing.dir", files.toUri().toString());
-    c.setString("execution.checkpointing.interval", checkpointInterval);
+    c.setString("execution.checkpointing.interval", "1 s");
     c.setString("pipeline.object-reuse", "true");
     c.setString("restart-strategy.type", "none");
     c.setString("table.local-time-zone", "UTC");
@@ -32,17 +37,27 @@ final class Local {
   }
 
   static StreamExecutionEnvironment environment(Configuration c) {
-    return StreamExecutionEnvironment.createLocalEnvironment(2, c);
+    return StreamExecutionEnvironment.createLocalEnvironment(PARALLELISM, c);
   }
 
-  /** Ends the process if the job fails, so that the benchmark does not wait for it. */
-  static void exitOnFailure(JobClient job) {
-    job.getJobExecutionResult().whenComplete((result, failure) -> {
-      if (failure != null && ExceptionUtils.findThrowable(failure, JobCancellationException.class).isEmpty()) {
-        failure.printStackTrace();
-        System.err.println(ExceptionUtils.findThrowable(failure, t -> t.getCause() == null).orElse(failure));
-        Runtime.getRuntime().halt(1);
-      }
-    });
+  /** Returns a table environment with the function MILLIS. */
+  static StreamTableEnvironment tables(StreamExecutionEnvironment env) {
+    StreamTableEnvironment t = StreamTableEnvironment.create(env);
+    t.createTemporarySystemFunction("MILLIS", Millis.class);
+    return t;
+  }
+
+  /** Ends the process after a failure. The benchmark shows the end of the log, so the root cause is printed last. */
+  static void exit(Throwable failure) {
+    failure.printStackTrace();
+    System.err.println(ExceptionUtils.findThrowable(failure, t -> t.getCause() == null).orElse(failure));
+    Runtime.getRuntime().halt(1);
+  }
+
+  /** Converts a timestamp in UTC to ms since the Unix epoch. */
+  public static final class Millis extends ScalarFunction {
+    public long eval(@DataTypeHint("TIMESTAMP(3)") LocalDateTime time) {
+      return time.toInstant(ZoneOffset.UTC).toEpochMilli();
+    }
   }
 }

@@ -1,12 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import java.time.LocalDateTime;
-import java.time.ZoneOffset;
-import org.apache.flink.table.annotation.DataTypeHint;
 import org.apache.flink.table.api.TableEnvironment;
-import org.apache.flink.table.api.TableResult;
-import org.apache.flink.table.api.bridge.java.StreamTableEnvironment;
-import org.apache.flink.table.functions.ScalarFunction;
 
 /**
  * Flink SQL's side of the ordinary jobs (benchmarks/ordinary). It runs one job, exactly-once, until its standard input
@@ -30,8 +24,7 @@ public final class OrdinaryFlink {
     double grace = name.equals("join") ? 0.001 : Long.parseLong(args[4]) / 1000.0;
     Job job = job(name);
 
-    TableEnvironment t = StreamTableEnvironment.create(Local.environment(Local.configuration(args[2], "1 s")));
-    t.createTemporarySystemFunction("MILLIS", Millis.class);
+    TableEnvironment t = Local.tables(Local.environment(Local.configuration(args[2])));
     t.executeSql("""
         CREATE TABLE orders (%s, %s, WATERMARK FOR ts AS ts - INTERVAL '%s' SECOND) WITH (
           'connector' = 'kafka', 'properties.bootstrap.servers' = '%s', 'topic' = '%5$s-orders', 'format' = 'json',
@@ -53,8 +46,8 @@ public final class OrdinaryFlink {
           'sink.delivery-guarantee' = 'exactly-once', 'sink.transactional-id-prefix' = '%3$s',
           'properties.transaction.timeout.ms' = '600000')
         """.formatted(job.columns(), broker, id));
-    TableResult running = t.executeSql("INSERT INTO results " + job.query());
-    Local.exitOnFailure(running.getJobClient().orElseThrow());
+    t.executeSql("INSERT INTO results " + job.query()).getJobClient().orElseThrow().getJobExecutionResult()
+        .whenComplete((result, failure) -> Local.exit(failure)); // the job ends only if it fails
     System.in.readAllBytes();
     System.exit(0);
   }
@@ -85,12 +78,5 @@ public final class OrdinaryFlink {
         SELECT customer, MILLIS(window_start), COUNT(*), SUM(cents), MAX(cents)
         FROM TABLE(%s) GROUP BY customer, window_start, window_end
         """.formatted(windows));
-  }
-
-  /** Converts a timestamp in UTC to ms since the Unix epoch. */
-  public static final class Millis extends ScalarFunction {
-    public long eval(@DataTypeHint("TIMESTAMP(3)") LocalDateTime time) {
-      return time.toInstant(ZoneOffset.UTC).toEpochMilli();
-    }
   }
 }
