@@ -137,25 +137,31 @@ failpoints: ## processes that die at named places, and what they leave; MILLRACE
 mutants: ## deliberate mistakes, each of which a named test must catch
 	@$(with_rocksdb) go run -C tools ./mutants
 
+# The group that ARGS names, and the programs that it runs. Only a whole group replaces its file in benchmarks/results.
+bench_group = $(or $(filter nexmark recovery queries broker quotas cluster connect build,$(ARGS)),ordinary)
+bench_needs = $(if $(filter ordinary,$(bench_group)),bench-ordinary) $(if $(filter nexmark recovery queries,$(bench_group)),bench-app) \
+  $(if $(filter build,$(bench_group)),,build)
+
 .PHONY: bench
-bench: $(if $(filter build,$(ARGS)),bench-driver,bench-programs) ## Millrace beside Kafka Streams and the loop by hand, within 25 minutes; choose by ARGS=
-	@mkdir -p benchmarks/results && exec bin/bench -out benchmarks/results/$(or $(filter nexmark cluster connect growth build broker queries steady,$(ARGS)),latest) $(ARGS)
+bench: bench-driver $(bench_needs) ## ordinary jobs beside Flink and Kafka Streams, about 20 minutes; ARGS=-h lists groups and flags
+	@exec bin/bench $(if $(filter-out $(bench_group),$(ARGS)),,-out benchmarks/results/$(bench_group)) $(ARGS)
 
 .PHONY: bench-quick
-bench-quick: bench-programs ## the same with a tenth of the records, within 5 minutes, for a look
+bench-quick: bench-driver $(bench_needs) ## the same with a tenth of the records, for a quick look
 	@exec bin/bench -quick $(ARGS)
 
-.PHONY: bench-driver bench-programs
+.PHONY: bench-programs bench-driver bench-ordinary bench-app
+bench-programs: bench-driver bench-ordinary bench-app build
+
 bench-driver:
 	@go build -o bin/bench ./benchmarks
 
-bench-programs: bench-driver
-	@$(with_rocksdb) echo "bench: building the programs" >&2 && \
-	go build -C cmd/millrace -tags "$$TAGS" -o ../../bin/millrace && \
-	go build -tags "$$TAGS" -o bin/bench-app ./benchmarks/app && \
-	$(if $(filter nexmark,$(ARGS)),go build -tags "$$TAGS" -o bin/bench-nexmark ./benchmarks/nexmark/app &&) \
-	go test -c -tags "$$TAGS" -o bin/bench-engine.test ./internal/engine && \
-	cd benchmarks/peers && go build -o ../../bin/bench-byhand ./byhand
+bench-ordinary:
+	@$(with_rocksdb) go build -tags "$$TAGS" -o bin/bench-ordinary ./benchmarks/ordinary/app
+	@go build -C benchmarks/peers -o ../../bin/bench-byhand ./byhand
+
+bench-app:
+	@$(with_rocksdb) go build -tags "$$TAGS" -o bin/bench-app ./benchmarks/app
 
 .PHONY: bench-go
 bench-go: ## micro-benchmarks by BENCH=, COUNT runs; compare two outputs with benchstat

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // unkeyedOverhead is the size in bytes that a record of "millrace perf" adds to a batch, not counting its value.
@@ -23,7 +25,7 @@ const unkeyedOverhead = 10
 // socket and writes them to a file, then sends the file with sendfile. There is no protocol, checksum or index.
 func bare(ctx context.Context, dir string, l *brokerLoad) (err error) {
 	size := int64(l.records * (l.size + unkeyedOverhead))
-	if err := errors.Join(os.Mkdir(dir, 0o755), prefault(filepath.Join(dir, "touched"), int(size))); err != nil {
+	if err := errors.Join(os.Mkdir(dir, 0o755), rig.Prefault(filepath.Join(dir, "touched"), int(size))); err != nil {
 		return err
 	}
 	log, err := os.Create(filepath.Join(dir, "bare.log"))
@@ -51,7 +53,7 @@ func bare(ctx context.Context, dir string, l *brokerLoad) (err error) {
 	if l.hot, err = t.run(ctx, send, read); err != nil {
 		return err
 	}
-	if err := dropPageCache(dir); err != nil {
+	if err := rig.DropPageCache(dir); err != nil {
 		return err
 	}
 	l.cold, err = t.run(ctx, send, read)

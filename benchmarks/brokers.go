@@ -16,11 +16,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // A brokerLoad measures one broker with one client: the cost of producing to a topic, of fetching the topic from the
 // page cache (hot), and of fetching it after the page cache was dropped (cold). Producing and the cold fetch both use
-// memory that was freed just before; see [ballast].
+// memory that was freed just before; see [rig.Ballast].
 type brokerLoad struct {
 	broker  string
 	size    int
@@ -47,7 +49,7 @@ func (b *bench) brokerLoads() (loads []brokerLoad) {
 	if b.quick {
 		acks, bytes = acks[1:], 200_000_000 // -quick scales this to a tenth
 	}
-	names := slices.DeleteFunc([]string{ours, others, theirs}, func(name string) bool { return b.nodes[name] == nil })
+	names := b.selectedBrokers()
 	for _, size := range []int{100, 1024} {
 		records := max(1000, int(bytes*b.scale)/size)
 		for _, acks := range acks {
@@ -64,6 +66,11 @@ func (b *bench) brokerLoads() (loads []brokerLoad) {
 
 // brokers runs "millrace perf" against the brokers: first the warm-up rounds, then as many measured rounds.
 func (b *bench) brokers(ctx context.Context, r *report) error {
+	for _, name := range b.selectedBrokers() {
+		if err := b.startNode(ctx, r, name); err != nil {
+			return err
+		}
+	}
 	loads := b.brokerLoads()
 	measured := make([][]brokerLoad, len(loads))
 	for round := range b.warm + max(b.warm, 1) {
@@ -74,12 +81,20 @@ func (b *bench) brokers(ctx context.Context, r *report) error {
 			if round >= b.warm {
 				measured[i] = append(measured[i], l)
 			}
-			b.logf("round %d, %s, %d B, acks %s, %s: produce %.3f us a record, fetch %.3f, cold %.3f", round, l.broker, l.size, l.acks, l.codec,
-				per(l.produce.cpu, l.records), per(l.hot.cpu, l.records), per(l.cold.cpu, l.records))
+			b.logf("round %d, %s, %d B, acks %s, %s: produce %.3f µs per record, fetch %.3f, cold %.3f", round, l.broker, l.size, l.acks, l.codec,
+				rig.PerRecord(l.produce.cpu, l.records), rig.PerRecord(l.hot.cpu, l.records), rig.PerRecord(l.cold.cpu, l.records))
 		}
 	}
+	heading(&r.tables, "The broker alone, with one client (`millrace perf`): its median CPU time in µs per record",
+		"| Broker | Bytes | acks | Codec | Produce: records/s | µs | Fetch from the page cache: records/s | µs | Fetch from disk: records/s | µs |",
+		"|---|--:|---|---|--:|--:|--:|--:|--:|--:|")
 	for _, rounds := range measured {
-		r.loads = append(r.loads, medianLoad(rounds))
+		l := medianLoad(rounds)
+		fmt.Fprintf(&r.tables, "| %s | %d | %s | %s |", l.broker, l.size, l.acks, l.codec)
+		for _, w := range []brokerWork{l.produce, l.hot, l.cold} {
+			fmt.Fprintf(&r.tables, " %.0f | %.3f |", w.rate, rig.PerRecord(w.cpu, l.records))
+		}
+		r.tables.WriteString("\n")
 	}
 	return nil
 }
@@ -104,29 +119,29 @@ func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
 	n := b.nodes[l.broker]
 	b.runs++
 	topic := fmt.Sprintf("perf-%d", b.runs)
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.addr))
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr))
 	if err != nil {
 		return fmt.Errorf("open a client: %w", err)
 	}
 	defer client.Close()
 	adm := kadm.NewClient(client)
-	if err := create(ctx, adm, topic); err != nil {
+	if err := rig.CreateTopics(ctx, adm, nil, topic); err != nil {
 		return err
 	}
-	if err := prefault(filepath.Join(b.dir, "touched"), l.records*(l.size+64)); err != nil {
+	if err := rig.Prefault(filepath.Join(b.dir, "touched"), l.records*(l.size+64)); err != nil {
 		return err
 	}
-	if l.produce, err = b.perf(ctx, n, l.records, "produce", topic, "--quiet", "--json", "--brokers", n.addr,
+	if l.produce, err = b.perf(ctx, n, l.records, "produce", topic, "--quiet", "--json", "--brokers", n.Addr,
 		"--records", strconv.Itoa(l.records), "--size", strconv.Itoa(l.size), "--acks", l.acks, "--compression", l.codec); err != nil {
 		return err
 	}
-	if l.hot, err = b.perf(ctx, n, l.records, "consume", topic, "--quiet", "--json", "--brokers", n.addr); err != nil {
+	if l.hot, err = b.perf(ctx, n, l.records, "consume", topic, "--quiet", "--json", "--brokers", n.Addr); err != nil {
 		return err
 	}
-	if err := dropPageCache(n.dir); err != nil {
+	if err := rig.DropPageCache(n.Dir); err != nil {
 		return err
 	}
-	if l.cold, err = b.perf(ctx, n, l.records, "consume", topic, "--quiet", "--json", "--brokers", n.addr); err != nil {
+	if l.cold, err = b.perf(ctx, n, l.records, "consume", topic, "--quiet", "--json", "--brokers", n.Addr); err != nil {
 		return err
 	}
 	if _, err := adm.DeleteTopics(ctx, topic); err != nil {
@@ -137,8 +152,8 @@ func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
 
 // perf runs one "millrace perf" command and returns its records per second and the broker's CPU time. It fails unless
 // the command reports the given number of records and no errors.
-func (b *bench) perf(ctx context.Context, n *node, records int, args ...string) (brokerWork, error) {
-	before, err := used(n.pid)
+func (b *bench) perf(ctx context.Context, n *rig.Broker, records int, args ...string) (brokerWork, error) {
+	before, err := rig.Used(n.PID)
 	if err != nil {
 		return brokerWork{}, err
 	}
@@ -147,20 +162,20 @@ func (b *bench) perf(ctx context.Context, n *node, records int, args ...string) 
 	if err != nil {
 		return brokerWork{}, fmt.Errorf("%s: %w", strings.Join(argv, " "), err)
 	}
-	after, err := used(n.pid)
+	after, err := rig.Used(n.PID)
 	if err != nil {
 		return brokerWork{}, err
 	}
-	var said struct {
+	var printed struct {
 		Records          int     `json:"records"`
 		Errors           int     `json:"errors"`
 		RecordsPerSecond float64 `json:"records_per_second"`
 	}
-	if err := json.Unmarshal(text, &said); err != nil {
-		return brokerWork{}, fmt.Errorf("%s said %q: %w", strings.Join(argv, " "), text, err)
+	if err := json.Unmarshal(text, &printed); err != nil {
+		return brokerWork{}, fmt.Errorf("%s printed %q: %w", strings.Join(argv, " "), text, err)
 	}
-	if said.Records != records || said.Errors > 0 {
-		return brokerWork{}, fmt.Errorf("%s: %d records and %d errors, want %d records", strings.Join(argv, " "), said.Records, said.Errors, records)
+	if printed.Records != records || printed.Errors > 0 {
+		return brokerWork{}, fmt.Errorf("%s: %d records and %d errors, want %d records", strings.Join(argv, " "), printed.Records, printed.Errors, records)
 	}
-	return brokerWork{said.RecordsPerSecond, after.cpu - before.cpu}, nil
+	return brokerWork{printed.RecordsPerSecond, after.CPU - before.CPU}, nil
 }

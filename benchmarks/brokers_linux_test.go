@@ -4,18 +4,17 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
 )
 
 func TestBareCallsAreMeasuredForEachSizeAndLeaveNoFile(t *testing.T) {
-	b, r := &bench{dir: t.TempDir(), scale: 0.025, warm: 1}, &report{}
-	if err := b.brokers(t.Context(), r); err != nil || len(r.loads) != 2 {
-		t.Fatalf("%d loads, want one of each size: %v", len(r.loads), err)
+	b, r := &bench{dir: t.TempDir(), scale: 0.025, warm: 1, sides: "none"}, &report{}
+	if err := b.brokers(t.Context(), r); err != nil {
+		t.Fatal(err)
 	}
-	for _, l := range r.loads {
-		if l.broker != bareCalls || min(l.produce.rate, l.hot.rate, l.cold.rate) <= 0 {
-			t.Errorf("nothing was measured: %+v", l)
-		}
+	if text := r.markdown(); strings.Count(text, "| "+bareCalls) != 2 || strings.Contains(text, "| 0 |") {
+		t.Errorf("want a row for each size, with rates above 0, have\n%s", text)
 	}
 	if left, err := os.ReadDir(b.dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // The "build" group measures what "go build" costs the author of a program.
@@ -31,7 +33,7 @@ const (
 type buildCase struct {
 	part     string // the command-line argument that selects it
 	name     string
-	file     string // its path in the repository; "" if it is generated
+	file     string // its path in the repository; "" if its source is in this file
 	branches int    // of a generated topology
 	word     string // text in a string literal, which changes before each build
 	paired   bool   // the base commit is measured too
@@ -41,7 +43,7 @@ type buildCase struct {
 func buildCases(scale float64) []buildCase {
 	n := max(1, int(generatedBranches*scale))
 	return []buildCase{
-		{part: "franz-go", name: "plain franz-go", file: "benchmarks/peers/byhand/main.go", word: `"pass or count`},
+		{part: "franz-go", name: "plain franz-go", word: `"copy`},
 		{part: "hello", name: "hello", file: "examples/hello/main.go", word: `NewTopology("hello`, paired: true},
 		{part: "rides", name: "rides", file: "examples/rides/main.go", word: `NewTopology("rides`, paired: true},
 		{part: "generated", name: fmt.Sprintf("generated, N = %d", n), branches: n, word: `NewTopology("generated`},
@@ -52,8 +54,11 @@ func buildCases(scale float64) []buildCase {
 
 // read returns the source of the program in a tree.
 func (c buildCase) read(t tree) (string, error) {
-	if c.file == "" {
+	switch {
+	case c.branches > 0:
 		return generatedProgram(c.branches), nil
+	case c.file == "":
+		return plainProgram, nil
 	}
 	source, err := os.ReadFile(filepath.Join(t.dir, c.file))
 	if err == nil && !strings.Contains(string(source), c.word) {
@@ -62,11 +67,9 @@ func (c buildCase) read(t tree) (string, error) {
 	return string(source), err
 }
 
-func (b *bench) wantsBuild() bool { return len(b.only) > 0 && b.only[0] == "build" }
-
 // chosenBuilds returns the cases that the arguments name. Without a name, the first build needs -all.
 func (b *bench) chosenBuilds() ([]buildCase, error) {
-	cases, parts := buildCases(b.scale), b.only[1:]
+	cases, parts := buildCases(b.scale), b.parts
 	for _, part := range parts {
 		if !slices.ContainsFunc(cases, func(c buildCase) bool { return c.part == part }) {
 			return nil, fmt.Errorf("build has no part %q (-h lists them)", part)
@@ -101,7 +104,8 @@ func (b *bench) builds(ctx context.Context, r *report) error {
 		}
 		trees = append(trees, base)
 	}
-	r.build = &buildReport{base: b.base}
+	results := &buildReport{base: b.base}
+	defer results.write(r)
 	for _, c := range cases {
 		on := trees
 		if !c.paired {
@@ -111,7 +115,7 @@ func (b *bench) builds(ctx context.Context, r *report) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
-		r.build.rows = append(r.build.rows, rows...)
+		results.rows = append(results.rows, rows...)
 	}
 	return nil
 }
@@ -232,7 +236,7 @@ func (m module) build(ctx context.Context) (s buildSample, err error) {
 	if err != nil {
 		return s, err
 	}
-	s.cpu, s.peak = process.UserTime()+process.SystemTime(), peakMemory(process)
+	s.cpu, s.peak = process.UserTime()+process.SystemTime(), rig.PeakMemory(process)
 	binary, err := os.Stat(filepath.Join(m.dir, "program"))
 	if err != nil {
 		return s, err
@@ -261,6 +265,24 @@ func (m module) build(ctx context.Context) (s buildSample, err error) {
 	}
 	return s, nil
 }
+
+// plainProgram copies a topic with a Kafka client and without Millrace.
+const plainProgram = `package main
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func main() {
+	client, err := kgo.NewClient(kgo.ConsumerGroup("copy"), kgo.ConsumeTopics("in"))
+	for ctx := context.Background(); err == nil; err = client.CommitUncommittedOffsets(ctx) {
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { client.Produce(ctx, &kgo.Record{Topic: "out", Value: r.Value}, nil) })
+	}
+	panic(err)
+}
+`
 
 // generatedProgram returns a topology of n branches. Each has two struct types of its own, and seven operators.
 func generatedProgram(n int) string {

@@ -37,24 +37,22 @@ func (x buildRow) sorted() []buildSample {
 
 func (x buildRow) median() buildSample { return x.sorted()[len(x.samples)/2] }
 
-func (r *buildReport) configurations(b *strings.Builder) {
-	b.WriteString("- each program is a module of its own, built by `go build -trimpath` without tags after one word in it has changed; the trees take turns\n")
-	b.WriteString("- a generated topology has N branches, each with two struct types of its own and seven operators\n")
-}
-
-func (r *report) buildTables(b *strings.Builder) {
-	if r.build == nil || len(r.build.rows) == 0 {
+func (r *buildReport) write(to *report) {
+	to.note("Each program is a separate module. It is built by `go build -trimpath`, without tags, after one word in it has changed. The trees alternate.")
+	to.note("A generated topology has N branches, each with two struct types of its own and seven operators.")
+	if len(r.rows) == 0 {
 		return
 	}
-	heading(b, "Builds", "| program | Millrace | runs | CPU time, s | least - most | compiling | linking | peak memory, MB | binary, MB |", "|---|---|--:|--:|--:|--:|--:|--:|--:|")
-	for _, x := range r.build.rows {
+	b := &to.tables
+	heading(b, "Builds", "| program | Millrace | runs | CPU time, s | min - max | compiling | linking | peak memory, MB | binary, MB |", "|---|---|--:|--:|--:|--:|--:|--:|--:|")
+	for _, x := range r.rows {
 		all, mid := x.sorted(), x.median()
 		fmt.Fprintf(b, "| %s | %s | %d | %.1f | %.1f - %.1f | %.1f | %.1f | %d | %d |\n", x.program.name, x.tree, len(all), mid.cpu.Seconds(),
 			all[0].cpu.Seconds(), all[len(all)-1].cpu.Seconds(), mid.compile.Seconds(), mid.link.Seconds(), mid.peak/1e6, mid.size/1e6)
 	}
 	b.WriteString("\nFigures are those of the run with the median CPU time: user and system time of the go command with all that it starts.\n" +
 		"Peak memory is that of the largest process.\n\n")
-	r.build.ratioTable(b)
+	r.ratioTable(b)
 }
 
 // ratioTable compares this tree with the base, and the larger generated topology with the smaller.

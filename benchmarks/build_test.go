@@ -50,7 +50,7 @@ func TestArgumentsChooseTheBuilds(t *testing.T) {
 		"build first hello": "hello first",
 		"build latency":     "",
 	} {
-		cases, err := (&bench{only: strings.Fields(args), scale: 1}).chosenBuilds()
+		cases, err := (&bench{parts: strings.Fields(args)[1:], scale: 1}).chosenBuilds()
 		var got []string
 		for _, c := range cases {
 			got = append(got, c.part)
@@ -69,12 +69,14 @@ func TestBuildReportComparesMedians(t *testing.T) {
 		return all
 	}
 	cases := buildCases(1)
-	r := &report{build: &buildReport{base: defaultBase, rows: []buildRow{
+	r := &report{}
+	results := &buildReport{base: defaultBase, rows: []buildRow{
 		{cases[0], thisTree, samples(1)},
 		{cases[1], thisTree, samples(3, 1, 2)},
 		{cases[1], defaultBase, samples(7, 9, 5)},
 		{cases[3], thisTree, samples(4)},
 		{cases[4], thisTree, samples(6)},
-	}}}
+	}}
+	results.write(r)
 	golden(t, "build.md", r.markdown())
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -38,22 +39,20 @@ type member interface {
 	restart(context.Context) error
 }
 
-// wantsCluster reports whether the arguments select the "cluster" group.
-func (b *bench) wantsCluster() bool { return len(b.only) > 0 && b.only[0] == "cluster" }
-
 // clusters compares a cluster of three Millrace brokers with a cluster of three Apache Kafka brokers.
 func (b *bench) clusters(ctx context.Context, r *report) error {
-	r.cluster = &clusterReport{plan: b.clusterPlan()}
-	for _, part := range b.only[1:] {
+	results := &clusterReport{plan: b.clusterPlan()}
+	defer results.write(r)
+	for _, part := range b.parts {
 		if part != "loads" && part != "failover" {
 			return fmt.Errorf("cluster has the parts loads and failover, not %q", part)
 		}
 	}
-	if b.needs(theirs) {
+	if b.selects("kafka") {
 		if _, err := kafkanode.Classpath(); err != nil {
 			return fmt.Errorf("the comparison needs Apache Kafka: %w", err)
 		}
-		r.machine = append(r.machine, "Apache Kafka "+kafkanode.Version)
+		r.note("Apache Kafka %s", kafkanode.Version)
 	}
 	var all []*cluster
 	defer func() {
@@ -64,8 +63,8 @@ func (b *bench) clusters(ctx context.Context, r *report) error {
 	for _, side := range []struct {
 		name  string
 		start func(context.Context) ([]member, error)
-	}{{ours, b.startOurCluster}, {theirs, b.startTheirCluster}} {
-		if !b.needs(side.name) {
+	}{{rig.Bundled, b.startOurCluster}, {rig.Kafka, b.startTheirCluster}} {
+		if !slices.Contains(b.selectedBrokers(), side.name) {
 			continue
 		}
 		members, err := side.start(ctx)
@@ -76,16 +75,16 @@ func (b *bench) clusters(ctx context.Context, r *report) error {
 		if err != nil {
 			return c.failed(err)
 		}
-		b.logf("%s: %d brokers serve", c.name, len(members))
+		b.logf("%s: %d brokers are ready", c.name, len(members))
 	}
-	if len(r.cluster.plan.loads) > 0 {
-		if err := b.loadClusters(ctx, all, r.cluster); err != nil {
+	if len(results.plan.loads) > 0 {
+		if err := b.loadClusters(ctx, all, results); err != nil {
 			return err
 		}
 	}
 	var errs []error
 	for _, c := range all {
-		errs = append(errs, c.failed(b.failovers(ctx, c, r.cluster)))
+		errs = append(errs, c.failed(b.failovers(ctx, c, results)))
 		c.stop()
 	}
 	return errors.Join(errs...)
@@ -102,11 +101,11 @@ type clusterPlan struct {
 
 // clusterPlan fits the group into seven minutes, or into 90 s with -quick.
 func (b *bench) clusterPlan() clusterPlan {
-	p := clusterPlan{loads: clusterLoads(), round: 4 * time.Second, warmUp: map[string]int{ours: 1, theirs: 8}, measured: 5, faults: faults()}
+	p := clusterPlan{loads: clusterLoads(), round: 4 * time.Second, warmUp: map[string]int{rig.Bundled: 1, rig.Kafka: 8}, measured: 5, faults: faults()}
 	if b.quick {
-		p.round, p.warmUp[theirs], p.measured = 2*time.Second, 1, 1
+		p.round, p.warmUp[rig.Kafka], p.measured = 2*time.Second, 1, 1
 	}
-	switch parts := b.only[1:]; {
+	switch parts := b.parts; {
 	case len(parts) == 0 && b.quick: // two faults that need no restart
 		p.faults = []fault{p.faults[0], p.faults[len(p.faults)-1]}
 	case len(parts) == 0:
@@ -178,7 +177,7 @@ func (c *cluster) create(ctx context.Context, topic string, leaders ...int32) er
 		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) { // the client may have sent the request twice
-		return fmt.Errorf("make topic %s: %w", topic, err)
+		return fmt.Errorf("create topic %s: %w", topic, err)
 	}
 	return c.awaitInSync(ctx, topic, leaders...)
 }

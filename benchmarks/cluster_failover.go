@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 const (
@@ -133,7 +135,7 @@ func (f fault) apply(ctx context.Context, m member) (repair func() error, err er
 	if err != nil {
 		return nil, err
 	}
-	return suspend(pid)
+	return rig.Suspend(pid)
 }
 
 // A probe produces numbered records at a steady rate and notes when each is acknowledged. It keeps one record in

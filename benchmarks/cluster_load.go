@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
@@ -119,7 +120,7 @@ func (b *bench) loadClusters(ctx context.Context, all []*cluster, r *clusterRepo
 	}
 	for _, d := range drivers {
 		r.loads = append(r.loads, d.runs...)
-		if b.profs != "" && d.cluster.name == ours {
+		if b.profs != "" && d.cluster.name == rig.Bundled {
 			if err := d.profile(ctx, plan, b.profs); err != nil {
 				return d.cluster.failed(err)
 			}
@@ -147,8 +148,9 @@ func (b *bench) loadRounds(ctx context.Context, plan clusterPlan, n int, measure
 					kind, rounds = "measured", &d.runs[i].measured
 				}
 				*rounds = append(*rounds, x)
-				b.logf("%s: %s, %s: %.2f us per record (and compilers %.2f), %.0f records per batch, %d MiB, p99 %s ms", d.cluster.name, l, kind,
-					x.perRecord(), per(x.compilers, x.records), float64(x.records)/float64(x.batches), x.memory>>20, ms(quantiles(x.acked).p99))
+				_, p99 := quantiles(x.acked)
+				b.logf("%s: %s, %s: %.2f µs per record (and compilers %.2f), %.0f records per batch, %d MiB, p99 %s ms", d.cluster.name, l, kind,
+					x.perRecord(), rig.PerRecord(x.compilers, x.records), float64(x.records)/float64(x.batches), x.memory>>20, ms(p99))
 			}
 		}
 	}
@@ -213,12 +215,12 @@ func (d *loadDriver) profile(ctx context.Context, plan clusterPlan, dir string) 
 	return nil
 }
 
-// runWithBallast calls run with a [ballast] that holds as much memory as the brokers will write, and shrinks the
+// runWithBallast calls run with a [rig.Ballast] that holds as much memory as the brokers will write, and shrinks the
 // ballast as they write.
 func (d *loadDriver) runWithBallast(ctx context.Context, l clusterLoad, length time.Duration) (loadRound, error) {
 	const steps = 40
 	batches := int(length * time.Duration(l.batches) / time.Second)
-	held, err := newBallast(d.ballast, len(d.cluster.members)*batches*l.batch*(l.size+recordOverhead))
+	held, err := rig.NewBallast(d.ballast, len(d.cluster.members)*batches*l.batch*(l.size+recordOverhead))
 	if err != nil {
 		return loadRound{}, err
 	}
@@ -228,13 +230,13 @@ func (d *loadDriver) runWithBallast(ctx context.Context, l clusterLoad, length t
 		tick := time.NewTicker(length / steps)
 		defer tick.Stop()
 		for left := steps - 1; left >= 0 && shrinkErr == nil; left-- {
-			shrinkErr = held.shrink(float64(left) / steps)
+			shrinkErr = held.Shrink(float64(left) / steps)
 			<-tick.C
 		}
 	})
 	x, err := d.run(ctx, l, batches)
 	wg.Wait()
-	return x, errors.Join(err, shrinkErr, held.remove())
+	return x, errors.Join(err, shrinkErr, held.Remove())
 }
 
 // run sends batches of a load, and returns once every record is acknowledged and read.
@@ -322,21 +324,21 @@ func (c *cluster) used() (sum loadRound, err error) {
 		if err != nil {
 			return sum, err
 		}
-		u, err := used(pid)
+		u, err := rig.Used(pid)
 		if err != nil {
 			return sum, err
 		}
-		own, err := proportionalMemory(pid)
+		own, err := rig.ProportionalMemory(pid)
 		if err != nil {
 			return sum, err
 		}
-		sum.cpu += u.cpu
-		sum.compilers += u.compilers
+		sum.cpu += u.CPU
+		sum.compilers += u.Compilers
 		sum.memory += own
-		sum.resident += u.now
+		sum.resident += u.Now
 	}
 	return sum, nil
 }
 
 // perRecord returns the CPU time per record in microseconds.
-func (x loadRound) perRecord() float64 { return per(x.cpu, x.records) }
+func (x loadRound) perRecord() float64 { return rig.PerRecord(x.cpu, x.records) }

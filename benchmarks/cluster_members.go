@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -24,7 +25,7 @@ type ourMember struct {
 	listen, metrics string
 	dir             string
 	starts          int
-	process         *process // nil while the broker is not running
+	process         *rig.Process // nil while the broker is not running
 }
 
 // startOurCluster starts Millrace's brokers with their defaults, and returns once all serve.
@@ -67,7 +68,7 @@ func (b *bench) startOurCluster(ctx context.Context) ([]member, error) {
 
 func (m *ourMember) launch(ctx context.Context) (err error) {
 	m.starts++
-	m.process, err = launch(ctx, fmt.Sprintf("%s.%d.log", m.dir, m.starts), m.argv...)
+	m.process, err = rig.Launch(ctx, fmt.Sprintf("%s.%d.log", m.dir, m.starts), m.argv...)
 	return err
 }
 
@@ -75,19 +76,19 @@ func (m *ourMember) launch(ctx context.Context) (err error) {
 // forever for the others.
 func (m *ourMember) awaitServing() error {
 	p := m.process
-	defer time.AfterFunc(clusterTimeout, func() { _ = p.cmd.Process.Kill() }).Stop()
-	_, err := p.listening()
+	defer time.AfterFunc(clusterTimeout, func() { _ = p.Kill() }).Stop()
+	_, err := p.Listening()
 	return err
 }
 
 func (m *ourMember) addr() string { return m.listen }
 
-func (m *ourMember) pid() (int, error) { return m.process.cmd.Process.Pid, nil }
+func (m *ourMember) pid() (int, error) { return m.process.PID(), nil }
 
 func (m *ourMember) kill() {
 	if m.process != nil {
-		_ = m.process.cmd.Process.Kill()
-		_ = m.process.stop()
+		_ = m.process.Kill()
+		_ = m.process.Stop()
 		m.process = nil
 	}
 }
@@ -132,9 +133,9 @@ const deleteSoon = "log.segment.delete.delay.ms=1000"
 func (b *bench) startTheirCluster(ctx context.Context) ([]member, error) {
 	dir := filepath.Join(b.dir, "kafka")
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make a folder: %w", err)
+		return nil, fmt.Errorf("create a directory: %w", err)
 	}
-	nodes, err := kafkanode.StartCluster(ctx, kafkanode.Config{Dir: dir, JVM: kafkaJVM, Props: []string{deleteSoon}}, clusterSize)
+	nodes, err := kafkanode.StartCluster(ctx, kafkanode.Config{Dir: dir, JVM: rig.KafkaJVM, Props: []string{deleteSoon}}, clusterSize)
 	if err != nil {
 		return nil, err
 	}

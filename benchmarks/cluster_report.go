@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // Each target is the highest acceptable ratio of Millrace's figure to Apache Kafka's.
@@ -24,18 +26,13 @@ type clusterReport struct {
 	failovers []failover
 }
 
-func (r *clusterReport) configurations(b *strings.Builder) {
-	fmt.Fprintf(b, "- both sides: %d brokers that are the controller quorum too, %[1]d replicas, min.insync.replicas=2, default timings, flushing left to the system (Kafka's default, `--flush os`)\n", clusterSize)
-	b.WriteString("- clients: franz-go on the same processors, idempotent, acks=all, no compression\n")
-	fmt.Fprintf(b, "- Apache Kafka: %s, %s\n", strings.Join(kafkaJVM, " "), deleteSoon)
-}
-
-func (r *report) clusterTables(b *strings.Builder) {
-	if r.cluster != nil {
-		r.cluster.targetTable(b)
-		r.cluster.loadTable(b)
-		r.cluster.failoverTable(b)
-	}
+func (r *clusterReport) write(to *report) {
+	to.note("Both sides have %d brokers, which are also the controllers, %[1]d replicas, min.insync.replicas=2 and their default timings. They leave flushing to the operating system.", clusterSize)
+	to.note("The clients are franz-go on the same CPUs: idempotent, with acks=all and without compression.")
+	to.note("Apache Kafka: %s, %s", strings.Join(rig.KafkaJVM, " "), deleteSoon)
+	r.targetTable(&to.tables)
+	r.loadTable(&to.tables)
+	r.failoverTable(&to.tables)
 }
 
 // sorted returns the measured rounds, the cheapest first.
@@ -67,29 +64,26 @@ func (x loadRun) resident() float64 {
 func (r *clusterReport) targetTable(b *strings.Builder) {
 	var rows strings.Builder
 	row := func(what string, decimals int, our, their, target float64) {
-		verdict := "met"
-		if our > target*their {
-			verdict = "missed"
-		}
+		verdict := rig.Verdict(our <= target*their)
 		fmt.Fprintf(&rows, "| %s | %.*f | %.*f | %.3f | %g: %s |\n", what, decimals, our, decimals, their, our/their, target, verdict)
 	}
 	for _, our := range r.loads {
 		for _, their := range r.loads {
-			if our.on == ours && their.on == theirs && our.load == their.load {
-				row(our.load.String()+": us per record", 2, our.median().perRecord(), their.median().perRecord(), cpuTarget)
+			if our.on == rig.Bundled && their.on == rig.Kafka && our.load == their.load {
+				row(our.load.String()+": µs per record", 2, our.median().perRecord(), their.median().perRecord(), cpuTarget)
 				row(our.load.String()+": MiB, shared pages once", 0, our.memory(), their.memory(), memoryTarget)
 			}
 		}
 	}
 	for _, our := range r.failovers {
 		for _, their := range r.failovers {
-			if our.on == ours && their.on == theirs && our.fault == their.fault {
+			if our.on == rig.Bundled && their.on == rig.Kafka && our.fault == their.fault {
 				row(our.fault.String()+": s without an acknowledgement", 2, our.gap.Seconds(), their.gap.Seconds(), failoverTarget)
 			}
 		}
 	}
 	if rows.Len() > 0 {
-		heading(b, "Three brokers of Millrace beside three of Apache Kafka", "| | Millrace | Apache Kafka | share | target, at most |", "|---|--:|--:|--:|---|")
+		heading(b, "Three brokers of Millrace beside three of Apache Kafka", "| | Millrace | Apache Kafka | ratio | target, at most |", "|---|--:|--:|--:|---|")
 		b.WriteString(rows.String() + "\n")
 	}
 }
@@ -98,8 +92,8 @@ func (r *clusterReport) loadTable(b *strings.Builder) {
 	if len(r.loads) == 0 {
 		return
 	}
-	heading(b, fmt.Sprintf("Replicated produce to %d partitions, with a consumer reading along; processor time and memory of the three brokers together", loadPartitions),
-		"| load | on | us per record | least - most | warm-up rounds | compilers, not counted | records per batch | MiB, shared pages once | sum of resident MiB | acknowledged: p50 ms | p99 ms | consumed: p50 ms | p99 ms |",
+	heading(b, fmt.Sprintf("Replicated produce to %d partitions, with a consumer that keeps up; CPU time and memory of the three brokers together", loadPartitions),
+		"| load | on | µs per record | min - max | warm-up rounds | compilers, not counted | records per batch | MiB, shared pages once | sum of resident MiB | acknowledged: p50 ms | p99 ms | consumed: p50 ms | p99 ms |",
 		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
 	for _, l := range r.plan.loads {
 		for _, x := range r.loads {
@@ -108,7 +102,7 @@ func (r *clusterReport) loadTable(b *strings.Builder) {
 			}
 		}
 	}
-	fmt.Fprintf(b, "\nLoads and sides take turns in rounds of %v. Processor time is the median of %d measured rounds, without the threads of the JVM's compilers.\n"+
+	fmt.Fprintf(b, "\nLoads and sides take turns in rounds of %v. CPU time is the median of %d measured rounds, without the threads of the JVM's compilers.\n"+
 		"Latencies are those of all measured batches, from the intended time of sending.\n\n", r.plan.round, r.plan.measured)
 }
 
@@ -121,10 +115,12 @@ func (x loadRun) writeRow(b *strings.Builder) {
 	for _, round := range x.measured {
 		acked, read = append(acked, round.acked...), append(read, round.read...)
 	}
-	rounds, mid, ack, end := x.sorted(), x.median(), quantiles(acked), quantiles(read)
+	rounds, mid := x.sorted(), x.median()
+	ack50, ack99 := quantiles(acked)
+	read50, read99 := quantiles(read)
 	fmt.Fprintf(b, "| %s | %s | %.2f | %.2f - %.2f | %s | %.2f | %.0f | %.0f | %.0f | %s | %s | %s | %s |\n", x.load, x.on,
-		mid.perRecord(), rounds[0].perRecord(), rounds[len(rounds)-1].perRecord(), strings.Join(warmUp, ", "), per(mid.compilers, mid.records),
-		float64(mid.records)/float64(mid.batches), x.memory(), x.resident(), ms(ack.p50), ms(ack.p99), ms(end.p50), ms(end.p99))
+		mid.perRecord(), rounds[0].perRecord(), rounds[len(rounds)-1].perRecord(), strings.Join(warmUp, ", "), rig.PerRecord(mid.compilers, mid.records),
+		float64(mid.records)/float64(mid.batches), x.memory(), x.resident(), ms(ack50), ms(ack99), ms(read50), ms(read99))
 }
 
 func (r *clusterReport) failoverTable(b *strings.Builder) {
@@ -140,6 +136,6 @@ func (r *clusterReport) failoverTable(b *strings.Builder) {
 			}
 		}
 	}
-	fmt.Fprintf(b, "\nOne fault per row. The producer gives up a request after %v, and retries and asks for metadata every %v.\n"+
+	fmt.Fprintf(b, "\nOne fault per row. The producer gives up a request after %v, and retries and refreshes its metadata every %v.\n"+
 		"Every acknowledged record was read back, once and in order, before a figure counted.\n\n", requestTimeout, retryBackoff)
 }

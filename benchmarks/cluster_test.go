@@ -13,25 +13,26 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 // ownMember is the broker of smoke, which runs in this process.
-type ownMember struct{ node *node }
+type ownMember struct{ node *rig.Broker }
 
-func (m ownMember) addr() string                { return m.node.addr }
-func (m ownMember) pid() (int, error)           { return m.node.pid, nil }
+func (m ownMember) addr() string                { return m.node.Addr }
+func (m ownMember) pid() (int, error)           { return m.node.PID, nil }
 func (ownMember) kill()                         {}
 func (ownMember) restart(context.Context) error { return errors.ErrUnsupported }
 
 func clusterOfOne(b *bench) *cluster {
-	return &cluster{name: ours, members: []member{ownMember{b.nodes[ours]}}}
+	return &cluster{name: rig.Bundled, members: []member{ownMember{b.nodes[rig.Bundled]}}}
 }
 
 func TestEveryBatchOfALoadIsAcknowledgedAndConsumed(t *testing.T) {
 	b := smoke(t)
-	r := &clusterReport{plan: clusterPlan{loads: clusterLoads(), round: 50 * time.Millisecond, warmUp: map[string]int{ours: 1}, measured: 1}}
+	r := &clusterReport{plan: clusterPlan{loads: clusterLoads(), round: 50 * time.Millisecond, warmUp: map[string]int{rig.Bundled: 1}, measured: 1}}
 	c := clusterOfOne(b)
 	defer c.stop()
 	var err error
@@ -122,16 +123,18 @@ func TestClusterReportSaysWhichTargetsAreMet(t *testing.T) {
 		}
 		return all
 	}
-	r := &report{cluster: &clusterReport{
+	r := &report{}
+	results := &clusterReport{
 		plan:      clusterPlan{loads: []clusterLoad{l}, round: 4 * time.Second, measured: 3, faults: faults()},
-		loads:     []loadRun{{l, ours, rounds(1, 40), rounds(100, 35, 25, 30)}, {l, theirs, rounds(1, 200, 90), rounds(2000, 50, 55, 45)}},
-		failovers: []failover{{fault{silent: true}, ours, 3 * time.Second}, {kill, ours, time.Second}, {kill, theirs, 10 * time.Second}},
-	}}
+		loads:     []loadRun{{l, rig.Bundled, rounds(1, 40), rounds(100, 35, 25, 30)}, {l, rig.Kafka, rounds(1, 200, 90), rounds(2000, 50, 55, 45)}},
+		failovers: []failover{{fault{silent: true}, rig.Bundled, 3 * time.Second}, {kill, rig.Bundled, time.Second}, {kill, rig.Kafka, 10 * time.Second}},
+	}
+	results.write(r)
 	golden(t, "cluster.md", r.markdown())
 }
 
 func TestAnUnknownPartOfTheGroupClusterIsRefused(t *testing.T) {
-	b := &bench{only: []string{"cluster", "latency"}}
+	b := &bench{parts: []string{"latency"}}
 	if err := b.clusters(t.Context(), &report{}); err == nil || !strings.Contains(err.Error(), `"latency"`) {
 		t.Errorf("clusters() = %v, want an error that names the part", err)
 	}
@@ -140,7 +143,7 @@ func TestAnUnknownPartOfTheGroupClusterIsRefused(t *testing.T) {
 func TestBothClustersOutliveEveryFault(t *testing.T) {
 	testkit.OnlyLong(t) // takes two minutes
 	b := smoke(t)
-	b.only, b.sides = []string{"cluster", "failover"}, ""
+	b.parts, b.sides = []string{"failover"}, ""
 	if _, err := kafkanode.Classpath(); err != nil {
 		t.Skip(err)
 	}
@@ -151,7 +154,7 @@ func TestBothClustersOutliveEveryFault(t *testing.T) {
 	if err := b.clusters(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := len(r.cluster.failovers), 2*len(faults()); got != want {
-		t.Errorf("%d failovers were measured, want %d", got, want)
+	if got, want := strings.Count(r.markdown(), "s without an acknowledgement |"), len(faults()); got != want {
+		t.Errorf("%d failovers were measured on both sides, want %d", got, want)
 	}
 }

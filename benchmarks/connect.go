@@ -19,40 +19,38 @@ const (
 	copyTimeout = 3 * time.Minute
 )
 
-// wantsConnect reports whether the arguments select the "connect" group.
-func (b *bench) wantsConnect() bool { return len(b.only) > 0 && b.only[0] == "connect" }
-
 // connect measures programs that copy records into a topic.
 func (b *bench) connect(ctx context.Context, r *report) error {
-	parts := b.only[1:]
+	parts := b.parts
 	for _, part := range parts {
 		if part != mirrorPart && part != filePart {
 			return fmt.Errorf("connect has the parts mirror and file, not %q", part)
 		}
 	}
-	r.connect = &connectReport{warmUp: map[bool]int{false: 1, true: 4}, measured: 7}
+	results := &connectReport{warmUp: map[bool]int{false: 1, true: 4}, measured: 7}
+	defer results.write(r)
 	if b.quick {
-		r.connect.warmUp[true], r.connect.measured = 1, 1
+		results.warmUp[true], results.measured = 1, 1
 	}
 	var errs []error
 	for _, part := range []string{mirrorPart, filePart} {
 		if len(parts) == 0 || slices.Contains(parts, part) {
-			errs = append(errs, b.compareCopiers(ctx, part, r))
+			errs = append(errs, b.compareCopiers(ctx, part, results, r))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // compareCopiers lets the copiers of a part take turns, so that a slow minute of the machine slows all of them.
-func (b *bench) compareCopiers(ctx context.Context, part string, r *report) (err error) {
+func (b *bench) compareCopiers(ctx context.Context, part string, plan *connectReport, r *report) (err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var stages []*copierSetup
 	for _, c := range copiers() {
-		if c.part != part || !c.isAmong(b.sides) {
+		if c.part != part || !b.selects(c.side()) {
 			continue
 		}
-		if c.peer && b.peers == "" {
+		if c.peer && b.connectJars == "" {
 			if err := b.prepareConnect(r); err != nil {
 				return err
 			}
@@ -64,7 +62,6 @@ func (b *bench) compareCopiers(ctx context.Context, part string, r *report) (err
 		}
 		stages = append(stages, s)
 	}
-	plan := r.connect
 	for round := -max(plan.warmUp[true], plan.warmUp[false]); round < plan.measured; round++ {
 		for i, load := range copyLoads(part, b.scale) {
 			for _, s := range stages {
@@ -75,7 +72,7 @@ func (b *bench) compareCopiers(ctx context.Context, part string, r *report) (err
 				if err != nil {
 					return fmt.Errorf("%s, %s: %w", s.copier.name, load, err)
 				}
-				b.logf("%s, %s: %.3f us per record", s.copier.name, load, x.perRecord())
+				b.logf("%s, %s: %.3f µs per record", s.copier.name, load, x.perRecord())
 			}
 		}
 	}
@@ -91,7 +88,7 @@ func (b *bench) prepareConnect(r *report) error {
 	if err != nil {
 		return fmt.Errorf("the comparison needs Kafka Connect: %w", err)
 	}
-	b.peers = filepath.Join(dir, "*")
-	r.machine = append(r.machine, "Kafka Connect and MirrorMaker 2 "+connectVersion)
+	b.connectJars = filepath.Join(dir, "*")
+	r.note("Kafka Connect and MirrorMaker 2 %s", connectVersion)
 	return kafkanode.WriteLogging(filepath.Join(b.dir, "log4j2.yaml"))
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
@@ -23,7 +24,13 @@ type copier struct {
 	command func(*bench, *copierSetup) (argv []string, _ error)
 }
 
-func (c copier) isAmong(sides string) bool { return strings.Contains(c.name, sides) }
+// side returns the name by which -sides selects the copier.
+func (c copier) side() string {
+	if c.peer {
+		return "connect"
+	}
+	return "millrace"
+}
 
 func copiers() []copier {
 	ourMirror := func(flags ...string) func(*bench, *copierSetup) ([]string, error) {
@@ -47,7 +54,7 @@ func copiers() []copier {
 
 var (
 	// connectJVM are the options of Kafka Connect's start scripts.
-	connectJVM = slices.Concat([]string{"-Xms256M", "-Xmx2G"}, kafkaJVM[2:])
+	connectJVM = slices.Concat([]string{"-Xms256M", "-Xmx2G"}, rig.KafkaJVM[2:])
 	// largeBatches are set for Kafka Connect's producers, whose default batches of 16 KiB would cost them more.
 	largeBatches = []string{"producer.batch.size=524288", "producer.linger.ms=100"}
 )
@@ -75,7 +82,7 @@ func (b *bench) fileStreamSource(s *copierSetup) ([]string, error) {
 
 // kafkaConnect writes the properties files and returns the command that runs a Java class with them.
 func (b *bench) kafkaConnect(s *copierSetup, class string, files ...[]string) ([]string, error) {
-	argv := append([]string{"java"}, kafkanode.CommandLine(connectJVM, filepath.Join(b.dir, "log4j2.yaml"), b.peers, class)...)
+	argv := append([]string{"java"}, kafkanode.CommandLine(connectJVM, filepath.Join(b.dir, "log4j2.yaml"), b.connectJars, class)...)
 	for i, lines := range files {
 		file := filepath.Join(s.dir, string(rune('a'+i))+".properties")
 		if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {

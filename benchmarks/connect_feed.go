@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 const (
@@ -92,7 +94,7 @@ func openFeed(ctx context.Context, s *copierSetup, l copyLoad) (_ *copyFeed, err
 	// Short segments let the disk be freed after each round.
 	if _, err := kadm.NewClient(f.source).CreateTopic(ctx, l.partitions, 1, map[string]*string{"segment.bytes": new("16777216")}, l.topic); err != nil {
 		f.close()
-		return nil, fmt.Errorf("make topic %s: %w", l.topic, err)
+		return nil, fmt.Errorf("create topic %s: %w", l.topic, err)
 	}
 	return f, nil
 }
@@ -126,40 +128,40 @@ type copyRound struct {
 	codec          uint8 // of the copy
 }
 
-func (x copyRound) perRecord() float64 { return per(x.cpu, x.records) }
+func (x copyRound) perRecord() float64 { return rig.PerRecord(x.cpu, x.records) }
 
 // round adds records to the source while the copier's process is suspended, then measures the copier until all have
-// arrived. Meanwhile it shrinks a [ballast] as large as the copy, because the copier's socket buffers come from the
+// arrived. Meanwhile it shrinks a [rig.Ballast] as large as the copy, because the copier's socket buffers come from the
 // same free memory as the broker's page cache.
 func (f *copyFeed) round(ctx context.Context, pid, records int) (_ copyRound, err error) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	resume, err := suspend(pid)
+	resume, err := rig.Suspend(pid)
 	if err != nil {
 		return copyRound{}, err
 	}
-	var held *ballast
+	var held *rig.Ballast
 	if err = f.add(ctx, records); err == nil {
-		held, err = newBallast(f.file+"-ballast", records*(f.load.size+recordOverhead))
+		held, err = rig.NewBallast(f.file+"-ballast", records*(f.load.size+recordOverhead))
 	}
 	if err == nil {
-		defer func() { err = errors.Join(err, held.remove()) }()
-		err = held.shrink(1 - ballastLead)
+		defer func() { err = errors.Join(err, held.Remove()) }()
+		err = held.Shrink(1 - ballastLead)
 	}
-	before, measured := used(pid)
+	before, measured := rig.Used(pid)
 	begin := time.Now()
 	if err := errors.Join(err, measured, resume()); err != nil {
 		return copyRound{}, err
 	}
-	if err := f.check(ctx, func() error { return held.shrink(float64(f.fed-f.arrived)/float64(records) - ballastLead) }); err != nil {
+	if err := f.check(ctx, func() error { return held.Shrink(float64(f.fed-f.arrived)/float64(records) - ballastLead) }); err != nil {
 		return copyRound{}, err
 	}
 	took := time.Since(begin)
-	after, err := used(pid)
+	after, err := rig.Used(pid)
 	if err != nil {
 		return copyRound{}, err
 	}
-	return copyRound{records, after.cpu - before.cpu, after.compilers - before.compilers, took, after.now, f.codec}, f.free(ctx)
+	return copyRound{records, after.CPU - before.CPU, after.Compilers - before.Compilers, took, after.Now, f.codec}, f.free(ctx)
 }
 
 func (f *copyFeed) add(ctx context.Context, records int) error {

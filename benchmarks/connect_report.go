@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // copyTarget is the highest acceptable ratio of Millrace's CPU time to the peer's.
@@ -36,17 +38,14 @@ func (x copyRun) sorted() []copyRound {
 
 func (x copyRun) median() copyRound { return x.sorted()[len(x.measured)/2] }
 
-func (r *connectReport) configurations(b *strings.Builder) {
-	b.WriteString("- the copiers of a load take turns, round by round, each on single brokers of Millrace of its own, with `--flush os`; only the copier's process is measured\n")
-	fmt.Fprintf(b, "- topics to mirror: 6 partitions, no keys, batches of %d KiB before compression\n", sourceBatchBytes>>10)
-	b.WriteString("- Millrace: its defaults; it writes in transactions\n")
-	fmt.Fprintf(b, "- Kafka Connect: at least once, without compression, %s; %s\n", strings.Join(largeBatches, ", "), strings.Join(connectJVM, " "))
-}
-
-func (r *report) connectTables(b *strings.Builder) {
-	if r.connect != nil && len(r.connect.runs) > 0 {
-		r.connect.targetTable(b)
-		r.connect.roundTable(b)
+func (r *connectReport) write(to *report) {
+	to.note("The copiers alternate round by round. Each has its own bundled brokers, with `--flush os`. Only the copier's process is measured.")
+	to.note("A mirrored topic has 6 partitions, no keys, and batches of %d KiB before compression.", sourceBatchBytes>>10)
+	to.note("Millrace has its default settings, and writes in transactions.")
+	to.note("Kafka Connect is at-least-once and does not compress: %s; %s", strings.Join(largeBatches, ", "), strings.Join(connectJVM, " "))
+	if len(r.runs) > 0 {
+		r.targetTable(&to.tables)
+		r.roundTable(&to.tables)
 	}
 }
 
@@ -57,21 +56,19 @@ func (r *connectReport) targetTable(b *strings.Builder) {
 			if our.peer || !their.peer || our.load != their.load {
 				continue
 			}
-			ourTime, theirTime, verdict := our.median().perRecord(), their.median().perRecord(), "met"
-			if ourTime > copyTarget*theirTime {
-				verdict = "missed"
-			}
+			ourTime, theirTime := our.median().perRecord(), their.median().perRecord()
+			verdict := rig.Verdict(ourTime <= copyTarget*theirTime)
 			fmt.Fprintf(&rows, "| %s | %s | %.3f | %s | %.3f | %.3f | %g: %s |\n", our.load, our.copier, ourTime, their.copier, theirTime, ourTime/theirTime, copyTarget, verdict)
 		}
 	}
 	if rows.Len() > 0 {
-		heading(b, "Processor time beside Kafka Connect", "| records | Millrace | us per record | peer | us per record | share | target, at most |", "|---|---|--:|---|--:|--:|---|")
+		heading(b, "CPU time beside Kafka Connect", "| records | Millrace | µs per record | peer | µs per record | ratio | target, at most |", "|---|---|--:|---|--:|--:|---|")
 		b.WriteString(rows.String() + "\n")
 	}
 }
 
 func (r *connectReport) roundTable(b *strings.Builder) {
-	heading(b, "All copiers", "| records | copier | writes | per round | us per record | least - most | warm-up rounds | compilers, not counted | records per second | MiB resident |",
+	heading(b, "All copiers", "| records | copier | writes | per round | µs per record | min - max | warm-up rounds | compilers, not counted | records per second | MiB resident |",
 		"|---|---|---|--:|--:|--:|--:|--:|--:|--:|")
 	for _, x := range r.runs {
 		var warmUp []string
@@ -80,10 +77,10 @@ func (r *connectReport) roundTable(b *strings.Builder) {
 		}
 		rounds, mid := x.sorted(), x.median()
 		fmt.Fprintf(b, "| %s | %s | %s | %d | %.3f | %.3f - %.3f | %s | %.2f | %.0f | %d |\n", x.load, x.copier, codecs[mid.codec], mid.records, mid.perRecord(),
-			rounds[0].perRecord(), rounds[len(rounds)-1].perRecord(), strings.Join(warmUp, ", "), per(mid.compilers, mid.records),
+			rounds[0].perRecord(), rounds[len(rounds)-1].perRecord(), strings.Join(warmUp, ", "), rig.PerRecord(mid.compilers, mid.records),
 			float64(mid.records)/mid.took.Seconds(), mid.memory>>20)
 	}
-	fmt.Fprintf(b, "\nThe copier is stopped while a round's records are added to its source. The round ends when a consumer on the same processors has\n"+
-		"read them all from the copy, committed, each once and in its place. Figures are those of the median of %d measured rounds,\n"+
+	fmt.Fprintf(b, "\nThe copier is stopped while a round's records are added to its source. The round ends when a consumer on the same CPUs has\n"+
+		"read them all from the copy, committed, each once and in order. Figures are those of the median of %d measured rounds,\n"+
 		"without the start of the program and without the threads of the JVM's compilers.\n\n", r.measured)
 }

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // A copierSetup is a running copier with its brokers. The copier reads from the broker at address from, or from the
@@ -35,11 +37,11 @@ func (s *copierSetup) open(ctx context.Context, b *bench, fail func(error)) erro
 		return err
 	}
 	for name, addr := range map[string]*string{"west": &s.from, "east": &s.to} {
-		n, err := b.startOursIn(ctx, filepath.Join(s.dir, name))
+		n, err := rig.StartBundled(ctx, b.bin, filepath.Join(s.dir, name), "--flush", "os")
 		if err != nil {
 			return err
 		}
-		*addr, s.stops = n.addr, append(s.stops, n.stop)
+		*addr, s.stops = n.Addr, append(s.stops, n.Stop)
 	}
 	for _, l := range copyLoads(s.copier.part, b.scale) {
 		f, err := openFeed(ctx, s, l)
@@ -65,7 +67,7 @@ func (s *copierSetup) launch(ctx context.Context, b *bench, fail func(error)) er
 	if err != nil {
 		return err
 	}
-	p, err := launch(ctx, filepath.Join(s.dir, "copier.log"), argv...)
+	p, err := rig.Launch(ctx, filepath.Join(s.dir, "copier.log"), argv...)
 	if err != nil {
 		return err
 	}
@@ -74,14 +76,14 @@ func (s *copierSetup) launch(ctx context.Context, b *bench, fail func(error)) er
 	watcher.Go(func() {
 		for open := true; open; {
 			select {
-			case _, open = <-p.lines:
+			case _, open = <-p.Lines():
 			case <-over:
 				return
 			}
 		}
-		fail(p.exitError())
+		fail(p.Err())
 	})
-	s.pid, s.stops = p.cmd.Process.Pid, append(s.stops, func() error { close(over); watcher.Wait(); return p.stop() })
+	s.pid, s.stops = p.PID(), append(s.stops, func() error { close(over); watcher.Wait(); return p.Stop() })
 	return nil
 }
 

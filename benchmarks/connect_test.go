@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 func TestACopyWithALostOrRepeatedRecordDoesNotCount(t *testing.T) {
-	addr := smoke(t).nodes[ours].addr
+	addr := smoke(t).nodes[rig.Bundled].Addr
 	for topic, numbers := range map[string][]int{"whole": {0, 1, 2}, "lost": {0, 2, 3}, "repeated": {0, 1, 1}} {
 		s, err := openFeed(t.Context(), &copierSetup{from: addr, to: addr, file: filepath.Join(t.TempDir(), "lines")}, copyLoad{topic: topic, size: 100, partitions: 1})
 		if err != nil {
@@ -39,17 +41,19 @@ func TestConnectReportSaysWhichTargetsAreMet(t *testing.T) {
 		}
 		return all
 	}
-	r := &report{connect: &connectReport{measured: 3, runs: []copyRun{
+	r := &report{}
+	results := &connectReport{measured: 3, runs: []copyRun{
 		{"millrace mirror", false, loads[0], rounds(9), rounds(3, 1, 2)},
 		{"millrace mirror", false, loads[1], rounds(9), rounds(5, 5, 5)},
 		{"MirrorMaker 2", true, loads[0], rounds(90, 40), rounds(20, 30, 10)},
 		{"MirrorMaker 2", true, loads[1], rounds(90, 40), rounds(20, 20, 20)},
-	}}}
+	}}
+	results.write(r)
 	golden(t, "connect.md", r.markdown())
 }
 
 func TestAnUnknownPartOfTheGroupConnectIsRefused(t *testing.T) {
-	b := &bench{only: []string{"connect", "latency"}}
+	b := &bench{parts: []string{"latency"}}
 	if err := b.connect(t.Context(), &report{}); err == nil || !strings.Contains(err.Error(), `"latency"`) {
 		t.Errorf("connect() = %v, want an error that names the part", err)
 	}

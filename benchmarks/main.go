@@ -1,101 +1,113 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Program benchmarks compares Millrace with Kafka Streams on Apache Kafka, and with a hand-written franz-go loop, in
-// one run on one machine. Each combination of a program and a broker is called a side. All sides have the same input,
-// stop rule, commit interval and linger, and use TCP. Their outputs are compared record for record before a result
-// counts. The main figure is CPU time per record, which is stable on a noisy machine.
+// Program benchmarks compares Millrace with other programs in one run on one machine. The first argument selects a
+// group of benchmarks, and the others select parts of it. The default group is package ordinary.
 //
-// "make bench" builds and runs it; results go to benchmarks/results.
+// A combination of a program and a broker is called a side. The main figure is CPU time per record, which is stable on
+// a noisy machine. Outputs are checked before a figure counts. "make bench" builds and runs the program, and
+// docs/internals/performance.md describes the methods.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
-	"github.com/millrace/millrace/internal/testkit/kafkanode"
+	"github.com/millrace/millrace/benchmarks/internal/rig"
+	"github.com/millrace/millrace/benchmarks/ordinary"
 )
 
 // A bench holds the settings and state of one run of the program.
 type bench struct {
-	bin    string // directory of Millrace's binaries
-	other  string // directory of another build's binaries; "" for none
-	base   string // commit that the "build" group compares with; "" for none
-	dir    string // holds all files of this run; removed on success
-	kafka  string // class path of Apache Kafka
-	peers  string // class path of Peer
-	cpus   string // CPUs that all programs share; "" for any
-	noCgo  bool   // the "build" group also measures this tree with CGO_ENABLED=0
-	quick  bool
-	long   bool
-	scale  float64 // fraction of the records to use
-	warm   int     // repetitions after the first, at most
-	limit  time.Duration
-	linger time.Duration
-	only   []string
-	group  []workload // the workloads of the "nexmark" group, if it is selected
-	sides  string     // substring that selects sides by name; "" for all
-	among  []side     // the sides to select from; nil means sides()
-	// backend is the state backend that Millrace uses in "rocksdb" workloads.
+	parts []string // the arguments after the group's name
+	bin   string   // directory of Millrace's binaries
+	other string   // directory of another build's binaries; "" for none
+	base  string   // commit that the "build" group compares with; "" for none
+	dir   string   // holds all files of this run; removed on success
+	cpus  string   // CPUs that all programs share; "" for any
+	noCgo bool     // the "build" group also measures this tree with CGO_ENABLED=0
+	quick bool
+	long  bool
+	scale float64       // fraction of the records to use
+	warm  int           // repetitions after the first, at most
+	limit time.Duration // for one side under one load; 0 for the group's default
+	sides string        // comma-separated names of the selected sides; "" for all
+	// backend is Millrace's state backend in workloads with state on disk.
 	backend string
-	profs   string // where Millrace's profiles go; "" for none
+	profs   string // directory for Millrace's profiles; "" for none
 
-	begin time.Time
-	nodes map[string]*node
-	runs  int
+	begin       time.Time
+	nodes       map[string]*rig.Broker // the running brokers, by name
+	java        map[string][]string    // the commands of the compiled Java programs, by engine
+	connectJars string                 // class path of Kafka Connect
+	runs        int                    // counts started programs, to give each its own directory and topics
+}
+
+// A group is a set of benchmarks with one report.
+type group struct {
+	name   string
+	parts  string   // for the usage
+	sides  []string // the names that -sides accepts
+	paired bool     // it supports -against
+	run    func(*bench, context.Context, *report) error
+}
+
+// groups returns all groups. The first is the default.
+func groups() []group {
+	brokers := []string{"bundled", "kafka"}
+	return []group{
+		{
+			"ordinary", "[windows | join | pattern | sessions | hopping-10s | hopping-1s] ... [backlog | 20000 | 1000] ...",
+			ordinary.Sides(), true, (*bench).ordinaryJobs,
+		},
+		{
+			"nexmark", "[q0 ... q9 | q2-early | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...",
+			[]string{"millrace", "bundled", "flink", "streams"},
+			true, (*bench).nexmark,
+		},
+		{"recovery", "", []string{"millrace", "bundled", "streams"}, true, (*bench).recoveries},
+		{"queries", "", []string{"millrace", "bundled", "streams"}, true, (*bench).queries},
+		{"broker", "", brokers, true, (*bench).brokers},
+		{"quotas", "", brokers, false, (*bench).quotas},
+		{"cluster", "[loads | failover]", brokers, false, (*bench).clusters},
+		{"connect", "[mirror | file]", []string{"millrace", "connect"}, false, (*bench).connect},
+		{"build", "[franz-go | hello | rides | generated | first] ...", nil, false, (*bench).builds},
+	}
 }
 
 func main() {
-	b := &bench{linger: linger, nodes: map[string]*node{}, begin: time.Now()}
-	flag.StringVar(&b.bin, "bin", "bin", "the `folder` of millrace, bench-app, bench-nexmark, bench-byhand and bench-engine.test")
-	flag.StringVar(&b.other, "against", "", "a `folder` like that of -bin: its application and broker take turns with Millrace, in place of the other sides")
-	flag.StringVar(&b.base, "base", defaultBase, "the `commit` that build compares this tree with; none if it is empty")
-	flag.BoolVar(&b.noCgo, "nocgo", false, "build also measures this tree with CGO_ENABLED=0")
-	flag.StringVar(&b.cpus, "cpus", "two", "`processors` that all programs share, as taskset takes them: 0,1; two: the first two; any")
-	flag.BoolVar(&b.quick, "quick", false, "a tenth of the records, one repetition after the first, within 5 minutes")
-	flag.BoolVar(&b.long, "all", false, "the workloads that take many minutes as well, and all repetitions, whatever time it takes")
-	flag.Float64Var(&b.scale, "scale", 0, "the `share` of the records; 0: all, or a tenth with -quick")
-	flag.IntVar(&b.warm, "warm", 3, "repetitions after the first, which is told apart as cold; fewer, but one, where the time is short")
-	flag.DurationVar(&b.limit, "limit", 0, "the `time` that it may take; 0: 24m, or 13m30s for nexmark, or 8m for growth, or 270s with -quick, or any with -all")
-	flag.StringVar(&b.sides, "sides", "", "only the `sides` whose name, as \"Millrace on Apache Kafka\", has this in it")
-	flag.StringVar(&b.backend, "backend", "rocksdb", "rocksdb or pebble: where Millrace keeps what Kafka Streams keeps in RocksDB")
-	flag.StringVar(&b.profs, "profiles", "", "a `folder` for CPU and allocation profiles of Millrace's runs; they cost some of the time")
-	tune := flag.Bool("tunings", false, "Millrace under several settings of Go's collector, and with a profile built in where there is a bench-app-pgo, in place of the sides")
-	out := flag.String("out", "", "the `file` for the result, without ending: .md, .svg and .txt, for benchstat, are written")
-	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] [exactly-once] [topology or name of a workload | start | restore | latency | steady | recovery | queries | broker | quotas | engine | patterns] ...")
-		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] nexmark [q0 ... q9 | q2-early | q11 | q12 | q17 | q18 | table-join | foreign-key-join] ...")
-		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] cluster [loads | failover]")
-		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] connect [mirror | file]")
-		fmt.Fprintf(flag.CommandLine.Output(), "benchmarks [flags] growth [%s] ...\n", dimensionNames())
-		fmt.Fprintln(flag.CommandLine.Output(), "benchmarks [flags] build [franz-go | hello | rides | generated | first] ...")
-		flag.PrintDefaults()
-	}
+	b := &bench{nodes: map[string]*rig.Broker{}, java: map[string][]string{}, begin: time.Now()}
+	flag.StringVar(&b.sides, "sides", "", "measure only these comma-separated `sides`; millrace is Millrace on Apache Kafka, and bundled is Millrace on its own broker")
+	flag.StringVar(&b.bin, "bin", "bin", "the `directory` of the programs that \"make bench-programs\" builds")
+	flag.StringVar(&b.other, "against", "", "also measure the build whose programs are in this `directory`; the peers then run only if -sides names them")
+	flag.StringVar(&b.profs, "profiles", "", "write CPU and allocation profiles of Millrace into this `directory`; profiling costs some CPU time")
+	flag.StringVar(&b.cpus, "cpus", "0,1", "the `CPUs` that all programs share, in the format of taskset; empty for all")
+	flag.BoolVar(&b.quick, "quick", false, "use a tenth of the records and fewer repetitions")
+	flag.Float64Var(&b.scale, "scale", 0, "multiply the number of records by this `factor` (default 1, or 0.1 with -quick)")
+	flag.IntVar(&b.warm, "warm", 2, "nexmark, broker, build: the `number` of measured repetitions")
+	flag.DurationVar(&b.limit, "limit", 5*time.Minute, "ordinary, nexmark: the `time` after which a side fails one load or repetition")
+	flag.StringVar(&b.backend, "backend", "rocksdb", "nexmark, recovery: Millrace's state `backend`, rocksdb or pebble")
+	flag.StringVar(&b.base, "base", defaultBase, "build: the `commit` to compare this tree with; empty for none")
+	flag.BoolVar(&b.noCgo, "nocgo", false, "build: also measure this tree with CGO_ENABLED=0")
+	flag.BoolVar(&b.long, "all", false, "build: also measure a first build, which takes many minutes")
+	out := flag.String("out", "", "write the report to `file`.md, and any chart to file.svg (default: only print the report)")
+	flag.Usage = usage
 	flag.Parse()
-	b.only = flag.Args()
-	if b.wantsNexmark() {
-		b.among = nexmarkSides()
-	}
-	if *tune {
-		b.among = tunings(b.bin)
-	}
-	b.exactlyOnce()
-	b.applyDefaults()
-	err := b.against()
+	g, err := b.choose(flag.Args())
 	if err == nil {
 		err = b.pin()
 	}
 	if err == nil {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-		err = b.run(ctx, *out)
+		err = b.run(ctx, g, *out)
 		stop()
 	}
 	if err != nil {
@@ -104,272 +116,89 @@ func main() {
 	}
 }
 
-// exactlyOnce switches to the exactly-once sides if the first argument is "exactly-once" or "recovery". Further
-// arguments select the parts to run; without any, the parts that show the cost of exactly-once run.
-func (b *bench) exactlyOnce() {
-	if len(b.only) == 0 || b.only[0] != "exactly-once" && b.only[0] != "recovery" {
-		return
+func usage() {
+	w := flag.CommandLine.Output()
+	fmt.Fprintln(w, "Usage: bench [flags] [group] [parts]\n\nThe groups, of which the first is the default:")
+	for _, g := range groups() {
+		fmt.Fprintf(w, "  %s %s\n", g.name, g.parts)
+		if len(g.sides) > 0 {
+			fmt.Fprintf(w, "    \tsides: %s\n", strings.Join(g.sides, ", "))
+		}
 	}
-	b.among = guarantees()
-	if b.only[0] == "exactly-once" {
-		b.only = b.only[1:]
-	}
-	if len(b.only) == 0 {
-		b.only = []string{"count, 10 k keys, every update", "count, 10 k keys, folded", "tumbling count, 10 s", "latency", "recovery"}
-	}
+	fmt.Fprintln(w, "\nThe flags:")
+	flag.PrintDefaults()
 }
 
-// against applies -against: it keeps only the first side, and adds the same side from the other build.
-func (b *bench) against() error {
-	if b.other == "" {
-		return nil
+// choose returns the group that the arguments select, checks the flags against it, and applies -quick.
+func (b *bench) choose(args []string) (group, error) {
+	all := groups()
+	g := all[0]
+	if i := slices.IndexFunc(all, func(g group) bool { return len(args) > 0 && g.name == args[0] }); i >= 0 {
+		g, args = all[i], args[1:]
 	}
-	if b.standalone() != nil {
-		return fmt.Errorf("-against does not work with %s: run it once with each -bin", b.only[0])
+	if b.parts = args; g.parts == "" && len(args) > 0 {
+		return g, fmt.Errorf("%s has no part %q", g.name, args[0])
 	}
-	if b.among == nil {
-		b.among = sides()
+	for name := range strings.SplitSeq(b.sides, ",") {
+		if b.sides != "" && !slices.Contains(g.sides, name) {
+			return g, fmt.Errorf("%s has no side %q, only %v", g.name, name, g.sides)
+		}
 	}
-	twin := b.among[0]
-	twin.on = others
-	b.among = []side{b.among[0], twin}
-	return nil
-}
-
-// applyDefaults sets the defaults that depend on the kind of run.
-func (b *bench) applyDefaults() {
+	if b.other != "" && !g.paired {
+		return g, fmt.Errorf("-against does not work with %s: run it once with each -bin", g.name)
+	}
 	if b.quick {
-		b.warm = min(b.warm, 1)
+		b.warm, b.scale = min(b.warm, 1), cmp.Or(b.scale, 0.1)
 	}
-	if b.scale == 0 {
-		b.scale = 1
-		if b.quick {
-			b.scale = 0.1
-		}
-	}
-	if b.limit == 0 {
-		switch {
-		case b.long:
-			b.limit = 365 * 24 * time.Hour
-		case b.quick:
-			b.limit = 270 * time.Second
-		case b.wantsNexmark():
-			b.limit = nexmarkLimit
-		case b.wantsGrowth():
-			b.limit = growthLimit
-		default:
-			b.limit = 24 * time.Minute
-		}
-	}
+	b.scale = cmp.Or(b.scale, 1)
+	return g, nil
 }
 
-func (b *bench) run(ctx context.Context, out string) (err error) {
-	if b.wantsNexmark() {
-		if b.group, err = nexmarkWorkloads(b.scale, b.only[1:]); err != nil {
-			return err
-		}
+// selects reports whether -sides selects the named side.
+func (b *bench) selects(side string) bool {
+	if b.sides == "" {
+		return b.other == "" || side == "millrace" || side == "bundled"
 	}
+	return slices.Contains(strings.Split(b.sides, ","), side)
+}
+
+// run runs a group and writes its report, which after a failure has the results so far.
+func (b *bench) run(ctx context.Context, g group, out string) (err error) {
 	if b.profs != "" {
 		if err := os.MkdirAll(b.profs, 0o755); err != nil {
-			return fmt.Errorf("make the folder for profiles: %w", err)
+			return fmt.Errorf("create the directory for profiles: %w", err)
 		}
 	}
 	if b.dir, err = os.MkdirTemp("", "millrace-bench-"); err != nil {
-		return fmt.Errorf("make a folder: %w", err)
+		return fmt.Errorf("create a directory: %w", err)
 	}
-	defer func() {
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "benchmarks: what the programs said is in", b.dir)
-			return
-		}
-		err = os.RemoveAll(b.dir)
-	}()
-	if len(b.only) > 0 && b.only[0] == "ordinary" {
-		return b.ordinaryJobs(ctx, out)
+	r := &report{notes: b.circumstances(ctx)}
+	r.failed = errors.Join(g.run(b, ctx, r), b.stopNodes())
+	r.note("The run took %v.", time.Since(b.begin).Round(time.Second))
+	if r.failed != nil && os.Remove(b.dir) != nil { // it is not empty
+		fmt.Fprintln(os.Stderr, "benchmarks: the programs' logs are in", b.dir)
 	}
-	r := &report{kind: b.kind(), machine: machine(ctx), cpus: b.cpus, other: b.other}
-	if group := b.standalone(); group != nil {
-		if err := group(ctx, r); err != nil { // keep the results so far
-			r.failed = append(r.failed, err)
-		}
-		r.took = time.Since(b.begin)
-		return errors.Join(errors.Join(r.failed...), r.write(os.Stdout, out))
+	if r.failed != nil && r.tables.Len() == 0 {
+		return r.failed
 	}
-	if b.wants("engine") { // first: it needs no Java
-		if err := b.engine(ctx, r); err != nil {
-			return fmt.Errorf("engine: %w", err)
-		}
-	}
-	if slices.Contains(b.only, "patterns") { // only on request: it takes minutes and needs Apache Flink
-		if err := b.patterns(ctx, r); err != nil {
-			return fmt.Errorf("patterns: %w", err)
-		}
-	}
-	needsBrokers := func(part string) bool { return part != "engine" && part != "patterns" }
-	if len(b.only) == 0 || slices.ContainsFunc(b.only, needsBrokers) {
-		if err := b.compare(ctx, r); err != nil { // keep the results so far
-			r.left = append(r.left, "all after "+err.Error())
-			r.took = time.Since(b.begin)
-			return errors.Join(err, r.write(os.Stdout, out))
-		}
-	}
-	r.took = time.Since(b.begin)
-	return errors.Join(errors.Join(r.failed...), r.write(os.Stdout, out))
-}
-
-// standalone returns the selected group if it does not use the shared brokers, and nil otherwise.
-func (b *bench) standalone() func(context.Context, *report) error {
-	switch {
-	case b.wantsCluster():
-		return b.clusters
-	case b.wantsConnect():
-		return b.connect
-	case b.wantsGrowth():
-		return b.growth
-	case b.wantsBuild():
-		return b.builds
-	default:
-		return nil
-	}
-}
-
-func (b *bench) kind() string {
-	if b.scale == 1 || b.wantsBuild() {
-		return ""
-	}
-	if b.wantsCluster() || b.wantsConnect() {
-		return "short rounds and a cold JVM: good for a look, not for a claim"
-	}
-	return fmt.Sprintf("%g of the records, %d warm repetitions: good for a look, not for a claim", b.scale, b.warm)
-}
-
-// wants reports whether a part is selected.
-func (b *bench) wants(part string) bool { return len(b.only) == 0 || slices.Contains(b.only, part) }
-
-// compare runs the parts that compare Millrace with its peers on the shared brokers.
-func (b *bench) compare(ctx context.Context, r *report) error {
-	if b.needs(theirs) {
-		if err := b.preparePeers(ctx, r); err != nil {
-			return err
-		}
-	}
-	if err := b.startNodes(ctx, r); err != nil {
-		return errors.Join(err, b.stopNodes())
-	}
-	return errors.Join(b.all(ctx, r), b.stopNodes())
-}
-
-// preparePeers makes sure that the jars of Apache Kafka are present, and compiles the Kafka Streams program with javac.
-func (b *bench) preparePeers(ctx context.Context, r *report) (err error) {
-	if b.kafka, err = kafkanode.Classpath(); err != nil {
-		return fmt.Errorf("the peers need Apache Kafka: %w", err)
-	}
-	if err := kafkanode.WriteLogging(filepath.Join(b.dir, "log4j2.yaml")); err != nil {
+	if err := errors.Join(r.failed, r.write(os.Stdout, out)); err != nil {
 		return err
 	}
-	r.machine = append(r.machine, "Apache Kafka and Kafka Streams "+kafkanode.Version+
-		"; RocksDB: Kafka Streams uses the one that it comes with, Millrace that of cmd/rocksdb")
-	b.peers = filepath.Join(b.dir, "classes")
-	return compileJava(ctx, b.kafka, b.peers, filepath.Join("benchmarks", "peers", "src", "main", "java", "Peer.java"))
+	return os.RemoveAll(b.dir)
 }
 
-// compileJava compiles a Java file, and the files in its directory that it uses, into the directory to.
-func compileJava(ctx context.Context, classpath, to, file string) error {
-	if text, err := exec.CommandContext(ctx, "javac", "--release", "25", "-nowarn", "-cp", classpath, "-sourcepath", filepath.Dir(file), "-d", to, file).CombinedOutput(); err != nil {
-		return fmt.Errorf("compile %s (it needs a JDK 25): %w\n%s", filepath.Base(file), err, text)
+// ordinaryJobs runs the default group.
+func (b *bench) ordinaryJobs(ctx context.Context, r *report) error {
+	o := ordinary.Options{
+		Only: b.parts, Scale: b.scale, Limit: b.limit, Bin: b.bin, Against: b.other, Profiles: b.profs, Dir: b.dir, Logf: b.logf,
+		Sides: slices.DeleteFunc(ordinary.Sides(), func(side string) bool { return !b.selects(side) || b.sides == "" && side == ordinary.ExtraSide }),
 	}
-	return nil
-}
-
-// startNodes starts the brokers that are needed, and records each one's startup time and resident memory.
-func (b *bench) startNodes(ctx context.Context, r *report) error {
-	for _, x := range []struct {
-		name   string
-		launch func(context.Context) (*node, error)
-	}{{ours, b.startOurs}, {others, b.startOthers}, {theirs, b.startTheirs}} {
-		if !b.needs(x.name) {
-			continue
-		}
-		begin := time.Now()
-		n, err := x.launch(ctx)
-		if err != nil {
-			return err
-		}
-		b.nodes[n.name] = n
-		took := time.Since(begin)
-		u, err := used(n.pid)
-		if err != nil {
-			return err
-		}
-		r.starts = append(r.starts, start{what: n.name, took: took, memory: u.now})
-	}
-	return nil
-}
-
-func (b *bench) stopNodes() (err error) {
-	for _, n := range b.nodes {
-		err = errors.Join(err, n.stop())
+	measured, err := ordinary.Run(ctx, o)
+	if measured != nil {
+		r.tables.WriteString(measured.Markdown())
+		r.chart = measured.Chart()
 	}
 	return err
-}
-
-// reserve is the share of the time that is kept for the parts after the workloads.
-const reserve = 0.25
-
-// all measures every workload that was asked for, and the other parts.
-func (b *bench) all(ctx context.Context, r *report) error {
-	if b.wantsNexmark() {
-		b.nexmark(ctx, b.group, r)
-		return nil
-	}
-	if b.wants("start") {
-		if err := b.programs(ctx, r); err != nil {
-			return fmt.Errorf("start: %w", err)
-		}
-	}
-	until := b.begin.Add(time.Duration(float64(b.limit) * (1 - reserve)))
-	rows := chosen(workloads(b.scale), b.only, b.long)
-	for i, w := range rows {
-		if time.Now().After(until) {
-			b.leaveOut(r, w.name)
-			continue
-		}
-		share := time.Until(until) / time.Duration(len(rows)-i)
-		if err := b.measure(ctx, w, time.Now().Add(share), r); err != nil {
-			return fmt.Errorf("%s: %w", w.name, err)
-		}
-	}
-	for _, part := range []struct {
-		name string
-		run  func(context.Context, *report) error
-		own  bool // runs only if it is named on the command line
-	}{
-		{"restore", b.restores, false},
-		{"latency", b.latencies, false},
-		{"steady", b.steadyFlows, true},
-		{"recovery", b.recoveries, true},
-		{"queries", b.queries, true},
-		{"broker", b.brokers, true},
-		{"quotas", b.quotas, true},
-	} {
-		if !b.wants(part.name) || part.own && len(b.only) == 0 {
-			continue
-		}
-		if time.Since(b.begin) > b.limit {
-			b.leaveOut(r, part.name)
-			continue
-		}
-		if err := part.run(ctx, r); err != nil {
-			return fmt.Errorf("%s: %w", part.name, err)
-		}
-	}
-	return nil
-}
-
-// leaveOut records that a part was skipped for lack of time.
-func (b *bench) leaveOut(r *report, what string) {
-	r.left = append(r.left, what)
-	b.logf("%s: left out, the time is over (-limit)", what)
 }
 
 // logf prints a progress message with the elapsed time.

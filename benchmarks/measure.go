@@ -8,69 +8,46 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
-// A sample is one repetition of one side.
+// A sample is one repetition of a workload on one side.
 type sample struct {
-	app, broker time.Duration // CPU time
-	compilers   time.Duration // CPU time of the application's JIT compilers, not included in app
-	took        time.Duration // wall-clock time
-	records     int
-	rate        float64 // records per second; see commitProgress.rateSince
-	appPeak     int64   // peak resident bytes so far
-	brokerPeak  int64
+	engine, broker float64       // CPU time per record in µs
+	compilers      float64       // the same for the engine's JIT compilers, which are not part of its time
+	took           time.Duration // wall-clock time
+	peak           int64         // the engine's peak resident bytes so far
 }
 
-// perRecord converts a CPU time to microseconds per record.
-func (s sample) perRecord(d time.Duration) float64 {
-	return float64(d.Microseconds()) / float64(s.records)
-}
+func (s sample) total() float64 { return s.engine + s.broker }
 
 // A contender is a side's running program, with its samples.
 type contender struct {
-	side    side
-	node    *node
-	program *process
+	side    rig.Side
+	node    *rig.Broker
+	program *rig.Process
 	adm     *kadm.Client
 	client  *kgo.Client
-	data    string
+	data    string // the program's directory
 	samples []sample
-	written int      // records in the output that was checked
-	ballast *ballast // of the current repetition, or nil
-
-	launched time.Time
 }
 
-// startContender starts a side's program, which is idle until it gets a command. If the program embeds its broker,
-// startContender also loads the inputs into that broker.
-func (b *bench) startContender(ctx context.Context, w workload, s side) (*contender, error) {
+// startContender starts a side's program, which is idle until it gets a command.
+func (b *bench) startContender(ctx context.Context, w workload, s rig.Side) (c *contender, err error) {
 	b.runs++
-	data := filepath.Join(b.dir, fmt.Sprintf("app-%d", b.runs))
-	n := b.nodes[s.on]
-	if s.on == inside {
-		n = &node{name: inside, dir: data + "-broker"}
-	}
-	c := &contender{side: s, node: n, data: data, launched: time.Now()}
-	var err error
-	if c.program, err = launch(ctx, data+".log", s.argv(b, s, w, n, data)...); err != nil {
+	c = &contender{side: s, node: b.nodes[s.Broker], data: filepath.Join(b.dir, fmt.Sprintf("app-%d", b.runs))}
+	if c.program, err = rig.Launch(ctx, c.data+".log", b.command(s, w, c.data)...); err != nil {
 		return nil, err
 	}
-	if s.on == inside {
-		if n.addr, err = c.program.listening(); err == nil {
-			err = fill(ctx, n.addr, w)
-		}
-		if err != nil {
-			return nil, errors.Join(err, c.program.stop())
-		}
-	}
-	if c.client, err = kgo.NewClient(kgo.SeedBrokers(n.addr)); err != nil {
-		return nil, errors.Join(fmt.Errorf("open a client: %w", err), c.program.stop())
+	if c.client, err = kgo.NewClient(kgo.SeedBrokers(c.node.Addr)); err != nil {
+		return nil, errors.Join(fmt.Errorf("open a client: %w", err), c.program.Stop())
 	}
 	c.adm = kadm.NewClient(c.client)
 	return c, nil
@@ -78,28 +55,52 @@ func (b *bench) startContender(ctx context.Context, w workload, s side) (*conten
 
 func (c *contender) close() error {
 	c.client.Close()
-	err := c.program.stop()
-	for _, dir := range []string{c.data, c.data + "-broker"} {
-		if rm := os.RemoveAll(dir); err == nil && rm != nil {
-			err = fmt.Errorf("remove stores: %w", rm)
-		}
-	}
-	return err
+	return errors.Join(c.program.Stop(), os.RemoveAll(c.data))
 }
 
-// repetition runs the topology once over the whole input, as application id with
-// an output topic of the same name.
-func (c *contender) repetition(ctx context.Context, w workload, id string) error {
-	if err := create(ctx, c.adm, id); err != nil {
+// remove deletes the topics and the state of the application id.
+func (c *contender) remove(ctx context.Context, id string) error {
+	return errors.Join(rig.DeleteTopicsOf(ctx, c.client, id), os.RemoveAll(filepath.Join(c.data, id)))
+}
+
+// repetition adds a sample. It runs the topology once over the whole input, as the application id, which is also the
+// name of the output topic.
+func (c *contender) repetition(ctx context.Context, w workload, id string) (err error) {
+	defer context.AfterFunc(ctx, func() { _ = c.program.Kill() })() // ends a request that hangs
+	if err := rig.CreateTopics(ctx, c.adm, nil, id); err != nil {
 		return err
 	}
-	if err := c.timed(ctx, w, w.input.topic(), id, func() error { return c.program.request("run "+id+" "+id, "running") }); err != nil {
+	if c.side.Engine == rig.Flink { // like compiling a Go program, planning a query is not measured
+		if err := c.program.Request("plan "+id, "planned"); err != nil {
+			return err
+		}
+	}
+	ballast, err := rig.NewBallast(c.data+"-ballast", min(w.records()*(100+recordOverhead), 256<<20))
+	if err != nil {
 		return err
 	}
-	return c.program.request("stop", "stopped")
+	defer func() { err = errors.Join(err, ballast.Remove()) }()
+	meter, begin := rig.Meter{Engine: c.program.PID(), Broker: c.node.PID}, time.Now()
+	if err := errors.Join(ballast.Shrink(c.ballastLeft(0, 0)), meter.Start()); err != nil {
+		return err
+	}
+	if err := c.run(ctx, w, id, ballast); err != nil {
+		return err
+	}
+	engine, broker, err := meter.Stop()
+	if err != nil {
+		return err
+	}
+	c.samples = append(c.samples, sample{
+		engine: rig.PerRecord(engine.CPU, w.records()), broker: rig.PerRecord(broker.CPU, w.records()),
+		compilers: rig.PerRecord(engine.Compilers, w.records()), took: time.Since(begin), peak: engine.Peak,
+	})
+	return c.program.Request("stop", "stopped")
 }
 
 const (
+	// recordOverhead is the size in bytes that a record adds to a batch besides its value: the key, lengths and deltas.
+	recordOverhead = 19
 	// ballastLead is the share of a ballast that is freed ahead of the committed records.
 	ballastLead = 0.25
 	// ballastAhead is how early the ballast is freed for a side that runs as fast as in its last repetition.
@@ -117,139 +118,68 @@ func (c *contender) ballastLeft(committed float64, elapsed time.Duration) float6
 	return max(0, 1-freed)
 }
 
-// repetitionWithBallast calls repetition with a [ballast] as large as the input, which shrinks ahead of the output.
-func (c *contender) repetitionWithBallast(ctx context.Context, w workload, id string) (err error) {
-	if c.ballast, err = newBallast(c.data+"-ballast", min(w.input.bytes()+w.table.bytes(), 256<<20)); err != nil {
-		return err
-	}
-	defer func() { err, c.ballast = errors.Join(err, c.ballast.remove()), nil }()
-	if err := c.ballast.shrink(c.ballastLeft(0, 0)); err != nil {
-		return err
-	}
-	return c.repetition(ctx, w, id)
-}
-
-// timed adds a sample of the resources used from the call of start until application id has committed the workload's
-// records.
-func (c *contender) timed(ctx context.Context, w workload, topic, id string, start func() error) error {
-	before, err := c.used()
-	if err != nil {
-		return err
-	}
-	begin := time.Now()
-	if err := start(); err != nil {
-		return err
-	}
-	rate, err := c.untilDone(ctx, w, topic, id)
-	if err != nil {
-		return err
-	}
-	after, err := c.used()
-	if err != nil {
-		return err
-	}
-	c.samples = append(c.samples, sample{
-		app: after[0].cpu - before[0].cpu, broker: after[1].cpu - before[1].cpu, records: w.records(), rate: rate,
-		compilers: after[0].compilers - before[0].compilers, took: time.Since(begin), appPeak: after[0].peak, brokerPeak: after[1].peak,
-	})
-	return nil
-}
-
-// used returns the resources that the program and its broker have used so far. An embedded broker counts as part of the
-// program.
-func (c *contender) used() (both [2]usage, err error) {
-	if both[0], err = used(c.program.cmd.Process.Pid); err == nil && c.node.pid != 0 {
-		both[1], err = used(c.node.pid)
-	}
-	return both, err
-}
-
 // pollInterval is how often the committed offsets are fetched. The end of a run is detected up to this much late, and
 // each poll costs the broker a request.
 const pollInterval = 25 * time.Millisecond
 
-// untilDone waits until the group's committed offsets have reached the end of the input topic and of the table. It
-// returns the records per second since the first commit.
-func (c *contender) untilDone(ctx context.Context, w workload, topic, group string) (rate float64, err error) {
-	ask := time.NewTicker(pollInterval)
-	defer ask.Stop()
-	start := time.Now()
-	var first commitProgress
-	for {
-		committed, err := c.adm.FetchOffsets(ctx, group)
+// run starts the application, and shrinks the ballast until the application has processed all input. Flink responds to
+// the command only then. The other engines have then committed the ends of all topics that they read.
+func (c *contender) run(ctx context.Context, w workload, id string, ballast *rig.Ballast) (err error) {
+	response := make(chan error, 1)
+	go func() { response <- c.program.Request("run "+id, "running") }()
+	defer func() {
 		if err != nil {
-			return 0, fmt.Errorf("ask for the offsets of %s: %w", group, err)
+			_ = c.program.Kill()
 		}
-		var sum int64
-		committed.Each(func(o kadm.OffsetResponse) {
-			if first, _, _ := strings.Cut(o.Topic, "."); o.Topic == topic || first == topic || o.Topic == w.table.topic() {
-				sum += max(0, o.At)
-			}
-		})
-		if err := c.ballast.shrink(c.ballastLeft(float64(sum)/float64(w.records()), time.Since(start))); err != nil {
-			return 0, err
+		err = errors.Join(<-response, err)
+	}()
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
+	for begin := time.Now(); ; {
+		committed, done, err := c.progress(ctx, w, id)
+		if c.side.Engine == rig.Flink {
+			done = len(response) > 0
 		}
-		done := sum >= int64(w.records())
-		if done && w.query != nil {
-			if done, err = c.drained(ctx, group, committed); err != nil {
-				return 0, err
-			}
-		}
-		switch now := (commitProgress{sum, time.Since(start)}); {
-		case done:
-			return now.rateSince(first), nil
-		case first.records == 0 && w.query == nil: // with repartition topics, the input's offsets do not show the real progress
-			first = now
+		if err := errors.Join(err, c.program.Err(), ballast.Shrink(c.ballastLeft(committed, time.Since(begin)))); err != nil || done {
+			return err
 		}
 		select {
 		case <-ctx.Done():
-			return 0, fmt.Errorf("%s, %s: %d of %d records are done: %w", c.side, w.name, sum, w.records(), ctx.Err())
-		case <-c.program.lines:
-			return 0, c.program.exitError()
-		case <-ask.C:
+			return fmt.Errorf("%.0f%% of the input is committed: %w", 100*committed, ctx.Err())
+		case <-poll.C:
 		}
 	}
 }
 
-// A commitProgress is the number of records that a run has committed at some time after its start.
-type commitProgress struct {
-	records int64
-	after   time.Duration
-}
-
-// rateSince returns the records per second since the first commit. If the first commit came after half of the records
-// or half of the time, the rest was mostly waiting for the last commit, so the rate covers the whole run.
-func (p commitProgress) rateSince(first commitProgress) float64 {
-	if first.records == 0 || first.records >= p.records/2 || first.after > p.after/2 {
-		first = commitProgress{}
-	}
-	return float64(p.records-first.records) / (p.after - first.after).Seconds()
-}
-
-// drained reports whether the committed offsets have reached the ends of the application's repartition topics. No
-// record can then be in flight: the ends are read after the offsets, and a commit follows the output of the records
-// that it covers.
-func (c *contender) drained(ctx context.Context, id string, committed kadm.OffsetResponses) (bool, error) {
-	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.client) // kadm may return a cached list
+// progress returns the committed fraction of the input, and whether the repartition topics are committed to their ends
+// as well. No record can then be in flight: the ends are read after the offsets, and a commit follows the output of the
+// records that it covers.
+func (c *contender) progress(ctx context.Context, w workload, id string) (fraction float64, done bool, err error) {
+	committed, err := c.adm.FetchOffsets(ctx, id)
 	if err != nil {
-		return false, fmt.Errorf("list topics: %w", err)
+		return 0, false, fmt.Errorf("fetch the offsets of %s: %w", id, err)
 	}
-	var between []string
-	for _, t := range all.Topics {
-		if name := *t.Topic; strings.HasPrefix(name, id+"-") && !strings.HasSuffix(name, "-changelog") {
-			between = append(between, name)
+	records := 0
+	committed.Each(func(o kadm.OffsetResponse) {
+		if o.Topic == w.input.topic() || o.Topic == w.second.topic() {
+			records += int(max(0, o.At))
 		}
+	})
+	if records < w.records() {
+		return float64(records) / float64(w.records()), false, nil
 	}
-	if len(between) == 0 {
-		return true, nil
+	topics, err := rig.TopicsOf(ctx, c.client, id)
+	topics = slices.DeleteFunc(topics, func(name string) bool { return name == id || strings.HasSuffix(name, "-changelog") })
+	if err != nil || len(topics) == 0 {
+		return 1, true, err
 	}
-	ends, err := c.adm.ListEndOffsets(ctx, between...)
+	ends, err := c.adm.ListEndOffsets(ctx, topics...)
 	if err != nil {
-		return false, fmt.Errorf("ask for the ends of the topics of %s: %w", id, err)
+		return 1, false, fmt.Errorf("list the ends of the topics of %s: %w", id, err)
 	}
-	done := true
+	done = true
 	ends.Each(func(end kadm.ListedOffset) {
 		done = done && end.Err == nil && max(0, committed[end.Topic][end.Partition].At) >= end.Offset
 	})
-	return done, nil
+	return 1, done, nil
 }

@@ -28,17 +28,3 @@ func TestTheBallastIsFreedAheadOfTheResults(t *testing.T) {
 		}
 	}
 }
-
-func TestTheRateLeavesOutTheStartOnlyIfMostOfTheRunFollows(t *testing.T) {
-	end := commitProgress{1000, 10 * time.Second}
-	for first, want := range map[commitProgress]float64{
-		{100, 4 * time.Second}: 150,
-		{100, 9 * time.Second}: 100,
-		{900, 2 * time.Second}: 100,
-		{0, 4 * time.Second}:   100,
-	} {
-		if got := end.rateSince(first); got != want {
-			t.Errorf("first commit %+v: %v records/s, want %v", first, got, want)
-		}
-	}
-}

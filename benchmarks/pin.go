@@ -15,12 +15,6 @@ const pinned = "MILLRACE_BENCH_PINNED"
 // pin restricts this program and its subprocesses to the same CPUs, by re-executing itself under taskset. Without
 // taskset they share all CPUs.
 func (b *bench) pin() error {
-	switch b.cpus {
-	case "two":
-		b.cpus = "0,1"
-	case "any":
-		b.cpus = ""
-	}
 	if b.cpus == "" || os.Getenv(pinned) != "" {
 		return nil
 	}

@@ -14,16 +14,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // A queryResult measures HTTP lookups in a running count: first by one client, then by many concurrent clients. Each
 // client sends its next request as soon as it has a response.
 type queryResult struct {
-	side, on string
 	p50, p99 time.Duration // of one client
 	rate     float64       // responses per second with many clients
-	cpu      float64       // the application's CPU time per response in us, including record processing
+	cpu      float64       // the application's CPU time per response in µs, including record processing
 }
 
 const (
@@ -38,26 +37,30 @@ func (b *bench) queries(ctx context.Context, r *report) error {
 	if b.quick {
 		seconds = 3
 	}
-	w := workload{name: "queries", topology: "count", stores: "memory", folded: true, input: input{records: queryKeys, keys: queryKeys, full: true, every: 1, step: time.Millisecond}}
-	for _, s := range b.sidesFor(w) {
-		if s.on == inside {
-			continue
-		}
+	sides, err := b.prepare(ctx, r, "millrace", "bundled", "streams")
+	if err != nil {
+		return err
+	}
+	r.note("The application counts %d records/s in memory, at-least-once. Each query gets one key as JSON. The clients run on the same CPUs.", queryRecords)
+	heading(&r.tables, "Queries over HTTP",
+		fmt.Sprintf("| Side | One client: p50 ms | p99 ms | %d clients: responses/s | The application's CPU time per response, µs |", queryClients), "|---|--:|--:|--:|--:|")
+	for _, s := range sides {
+		w := workload{topology: "count", inMemory: true, cached: true, input: input{name: fmt.Sprint("to-count-", b.runs), records: queryKeys}}
 		q, err := b.query(ctx, w, s, seconds)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s, err)
 		}
-		b.logf("queries: %s: p50 %v, %.0f answers/s to %d clients, %.0f us each", s, q.p50, q.rate, queryClients, q.cpu)
-		r.queries = append(r.queries, q)
+		b.logf("%s: p50 %v, %.0f responses/s", s, q.p50, q.rate)
+		fmt.Fprintf(&r.tables, "| %s | %s | %s | %.0f | %.0f |\n", s, ms(q.p50), ms(q.p99), q.rate, q.cpu)
 	}
 	return nil
 }
 
-func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q queryResult, err error) {
+func (b *bench) query(ctx context.Context, w workload, s rig.Side, seconds int) (q queryResult, err error) {
 	if w.http, err = freeAddr(); err != nil {
 		return q, err
 	}
-	if err := fill(ctx, b.nodes[s.on].addr, w); err != nil {
+	if err := w.load(ctx, b.nodes[s.Broker].Addr); err != nil {
 		return q, err
 	}
 	c, err := b.startContender(ctx, w, s)
@@ -66,10 +69,10 @@ func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q q
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
 	id := fmt.Sprintf("queries-%d", b.runs)
-	if err := create(ctx, c.adm, id); err != nil {
+	if err := rig.CreateTopics(ctx, c.adm, nil, id); err != nil {
 		return q, err
 	}
-	if err := c.program.request("run "+id+" "+id, "running"); err != nil {
+	if err := c.program.Request("run "+id, "running"); err != nil {
 		return q, err
 	}
 	lookups := &lookupClient{client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: queryClients}}, url: "http://" + w.http + "/api/stores/counts/row?key="}
@@ -77,8 +80,11 @@ func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q q
 	if err := lookups.await(ctx); err != nil {
 		return q, err
 	}
-	stop := feed(ctx, b.nodes[s.on].addr, w.input)
-	defer func() { err = errors.Join(err, stop()) }()
+	var feed sync.WaitGroup
+	stop := make(chan struct{})
+	feed.Go(func() { w.input.pace(ctx, c.client, queryRecords, stop) })
+	defer feed.Wait()
+	defer close(stop)
 	if _, err := lookups.run(ctx, queryClients, time.Duration(seconds)*time.Second); err != nil { // warm-up
 		return q, err
 	}
@@ -86,7 +92,7 @@ func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q q
 	if err != nil {
 		return q, err
 	}
-	before, err := c.used()
+	before, err := rig.Used(c.program.PID())
 	if err != nil {
 		return q, err
 	}
@@ -96,13 +102,13 @@ func (b *bench) query(ctx context.Context, w workload, s side, seconds int) (q q
 		return q, err
 	}
 	took := time.Since(began)
-	after, err := c.used()
+	after, err := rig.Used(c.program.PID())
 	if err != nil {
 		return q, err
 	}
-	l := quantiles(one)
-	q = queryResult{s.name, s.on, l.p50, l.p99, float64(len(many)) / took.Seconds(), per(after[0].cpu-before[0].cpu, len(many))}
-	return q, errors.Join(c.program.request("stop", "stopped"), c.remove(ctx, id))
+	q.p50, q.p99 = quantiles(one)
+	q.rate, q.cpu = float64(len(many))/took.Seconds(), rig.PerRecord(after.CPU-before.CPU, len(many))
+	return q, c.program.Request("stop", "stopped")
 }
 
 func freeAddr() (string, error) {
@@ -111,27 +117,6 @@ func freeAddr() (string, error) {
 		return "", fmt.Errorf("find a free port: %w", err)
 	}
 	return l.Addr().String(), l.Close()
-}
-
-// feed produces records until stop is called.
-func feed(ctx context.Context, addr string, in input) (stop func() error) {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan error, 1)
-	go func() { // stop waits for it
-		client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(in.topic()), kgo.ProducerBatchCompression(kgo.NoCompression()))
-		if err == nil {
-			err = send(ctx, client, in, queryRecords, 1<<40)
-			client.Close()
-		}
-		done <- err
-	}()
-	return func() error {
-		cancel()
-		if err := <-done; !errors.Is(err, context.Canceled) {
-			return err
-		}
-		return nil
-	}
 }
 
 // A lookupClient looks up keys over HTTP.
@@ -155,13 +140,13 @@ func (a *lookupClient) await(ctx context.Context) error {
 }
 
 func (a *lookupClient) get(ctx context.Context, key int) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%sk%08d", a.url, key), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.url+string(countKey(key)), nil)
 	if err != nil {
-		return fmt.Errorf("ask: %w", err)
+		return fmt.Errorf("query: %w", err)
 	}
 	resp, err := a.client.Do(req)
 	if err != nil {
-		return fmt.Errorf("ask: %w", err)
+		return fmt.Errorf("query: %w", err)
 	}
 	text, err := io.ReadAll(resp.Body)
 	if err = errors.Join(err, resp.Body.Close()); err == nil && resp.StatusCode != http.StatusOK {
@@ -177,9 +162,9 @@ func (a *lookupClient) run(ctx context.Context, clients int, long time.Duration)
 	defer cancel()
 	until := time.Now().Add(long)
 	times, errs := make([][]time.Duration, clients), make([]error, clients)
-	var asking sync.WaitGroup
+	var running sync.WaitGroup
 	for i := range clients {
-		asking.Go(func() {
+		running.Go(func() {
 			r := rand.New(rand.NewPCG(uint64(i), 1))
 			for began := time.Now(); began.Before(until) && errs[i] == nil; {
 				errs[i] = a.get(ctx, r.IntN(queryKeys))
@@ -188,6 +173,6 @@ func (a *lookupClient) run(ctx context.Context, clients int, long time.Duration)
 			}
 		})
 	}
-	asking.Wait()
+	running.Wait()
 	return slices.Concat(times...), errors.Join(errs...)
 }

@@ -10,13 +10,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 const (
@@ -28,43 +29,48 @@ const (
 
 // A quotaRun measures a greedy client that uses its whole quota, and the latency of a second client on the same broker.
 type quotaRun struct {
-	broker, greedy string
-	seconds        int
-	share          float64 // of the quota
-	p50, p99       float64 // ms from the other client's producer to its consumer
+	greedy   string
+	seconds  int
+	share    float64 // of the quota
+	p50, p99 float64 // ms from the other client's producer to its consumer
 }
 
 func (b *bench) quotas(ctx context.Context, r *report) error {
-	for _, name := range []string{ours, theirs} {
-		if n := b.nodes[name]; n != nil {
-			if err := b.quotasOn(ctx, n, r); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
+	seconds := max(1, int(60*b.scale))
+	r.note("A greedy client uses its quota of %d MiB/s for %d s. Another client, without a quota, produces and consumes %d records/s.", quotaRate>>20, seconds, bystanderRate)
+	heading(&r.tables, "Quotas", "| Broker | Greedy client | % of its quota | The other client's latency: p50 ms | p99 ms |", "|---|---|--:|--:|--:|")
+	for _, name := range b.selectedBrokers() {
+		err := b.startNode(ctx, r, name)
+		if err == nil {
+			err = b.quotasOn(ctx, name, seconds, r)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-func (b *bench) quotasOn(ctx context.Context, n *node, r *report) error {
-	seconds := max(1, int(60*b.scale))
-	if err := prepareQuotas(ctx, n.addr, (seconds+30)*quotaRate); err != nil {
+func (b *bench) quotasOn(ctx context.Context, name string, seconds int, r *report) error {
+	n := b.nodes[name]
+	if err := prepareQuotas(ctx, n.Addr, (seconds+30)*quotaRate); err != nil {
 		return err
 	}
 	if err := b.bystander(ctx, n, &quotaRun{seconds: 1 + seconds/4}); err != nil { // warm-up
 		return err
 	}
 	for _, greedy := range []string{"none", "producer", "consumer"} {
-		q := quotaRun{broker: n.name, greedy: greedy, seconds: seconds}
+		q := quotaRun{greedy: greedy, seconds: seconds}
 		var wg sync.WaitGroup
 		var errs [2]error
-		wg.Go(func() { errs[0] = q.takeAll(ctx, n.addr) })
+		wg.Go(func() { errs[0] = q.takeAll(ctx, n.Addr) })
 		errs[1] = b.bystander(ctx, n, &q)
 		wg.Wait()
 		if err := errors.Join(errs[:]...); err != nil {
 			return err
 		}
-		b.logf("quotas: %s, greedy client: %s, %.1f %% of its quota; the other's p99 %.2f ms", n.name, greedy, 100*q.share, q.p99)
-		r.quotas = append(r.quotas, q)
+		b.logf("quotas: %s, greedy client: %s, %.1f %% of its quota; the other's p99 %.2f ms", name, greedy, 100*q.share, q.p99)
+		fmt.Fprintf(&r.tables, "| %s | %s | %.1f | %.2f | %.2f |\n", name, greedy, 100*q.share, q.p50, q.p99)
 	}
 	return nil
 }
@@ -84,7 +90,7 @@ func prepareQuotas(ctx context.Context, addr string, backlog int) error {
 	if err != nil {
 		return fmt.Errorf("set quotas: %w", err)
 	}
-	if err := errors.Join(set[0].Err, create(ctx, adm, greedyName), create(ctx, adm, "bystander")); err != nil {
+	if err := errors.Join(set[0].Err, rig.CreateTopics(ctx, adm, nil, greedyName), rig.CreateTopics(ctx, adm, nil, "bystander")); err != nil {
 		return err
 	}
 	value, sent := make([]byte, greedyRecord), kgo.AbortingFirstErrPromise(client)
@@ -132,30 +138,18 @@ func (q *quotaRun) takeAll(ctx context.Context, addr string) error {
 }
 
 // bystander measures the latency of a client without a quota, in a process of its own.
-func (b *bench) bystander(ctx context.Context, n *node, q *quotaRun) error {
-	text, err := exec.CommandContext(ctx, filepath.Join(b.bin, "millrace"), "perf", "latency", "bystander", "--quiet", "--json", "--brokers", n.addr,
+func (b *bench) bystander(ctx context.Context, n *rig.Broker, q *quotaRun) error {
+	text, err := exec.CommandContext(ctx, filepath.Join(b.bin, "millrace"), "perf", "latency", "bystander", "--quiet", "--json", "--brokers", n.Addr,
 		"--rate", strconv.Itoa(bystanderRate), "--records", strconv.Itoa(bystanderRate*q.seconds)).Output()
-	var said struct {
+	var printed struct {
 		EndToEnd struct{ P50, P99 float64 } `json:"end_to_end_ms"`
 	}
 	if err == nil {
-		err = json.Unmarshal(text, &said)
+		err = json.Unmarshal(text, &printed)
 	}
 	if err != nil {
 		return fmt.Errorf("millrace perf latency: %w", err)
 	}
-	q.p50, q.p99 = said.EndToEnd.P50, said.EndToEnd.P99
+	q.p50, q.p99 = printed.EndToEnd.P50, printed.EndToEnd.P99
 	return nil
-}
-
-func (r *report) quotaTable(b *strings.Builder) {
-	if len(r.quotas) == 0 {
-		return
-	}
-	heading(b, fmt.Sprintf("A greedy client in its first %d s under a quota of %d MiB/s, beside another with %d records/s", r.quotas[0].seconds, quotaRate>>20, bystanderRate),
-		"| on | greedy client | % of its quota | the other, end to end: p50 ms | p99 ms |", "|---|---|--:|--:|--:|")
-	for _, q := range r.quotas {
-		fmt.Fprintf(b, "| %s | %s | %.1f | %.2f | %.2f |\n", q.broker, q.greedy, 100*q.share, q.p50, q.p99)
-	}
-	b.WriteString("\n")
 }

@@ -7,25 +7,25 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // A recoveryResult shows how long an application's results were late after kill -9 of one of its two instances.
 type recoveryResult struct {
-	side, on string
-	standbys int
-	keys     int
-	rate     int           // records per second
-	silent   time.Duration // the longest time without results from a partition
-	took     time.Duration // from the kill until results were less than lateness behind
+	keys   int
+	rate   int           // records per second
+	silent time.Duration // the longest time without results from a partition
+	took   time.Duration // from the kill until results were less than lateness behind
 }
 
 const (
 	recoveryKeys    = 1e6
+	recoveryRate    = 2000             // records per second
 	recoverySession = 6 * time.Second  // the minimum that brokers accept by default
 	lateness        = time.Second      // results that are further behind count as late
 	steady          = 10 * time.Second // load before the kill, while standbys catch up; -quick uses a fifth of the time and a tenth of the rate
@@ -35,85 +35,91 @@ const (
 
 // recoveries kills one of two instances of a count under load, first without and then with a standby.
 func (b *bench) recoveries(ctx context.Context, r *report) error {
+	sides, err := b.prepare(ctx, r, "millrace", "bundled", "streams")
+	if err != nil {
+		return err
+	}
+	r.note("Two instances count a steady flow, exactly-once, with a session timeout of %v. Each record was counted once.", recoverySession)
+	r.note("Each row is one kill. The group notices it 4 to 8 s later, depending on the time of the last heartbeat. A standby of Millrace notices it by refused connections.")
+	heading(&r.tables, "Recovery from kill -9 of one instance",
+		"| Side | Keys | Records/s | Standbys | Longest time without results from a partition, s | Time until results are less than 1 s late, s |", "|---|--:|--:|--:|--:|--:|")
 	for standbys := range 2 {
-		w := workload{name: "recovery", topology: "count", stores: "rocksdb", session: recoverySession, standbys: standbys}
-		for _, s := range b.sidesFor(w) {
-			if err := b.recovery(ctx, w, s, r); err != nil {
+		for _, s := range sides {
+			x, err := b.recovery(ctx, workload{topology: "count", exactlyOnce: true, session: recoverySession, standbys: standbys}, s)
+			if err != nil {
 				return fmt.Errorf("%s, %d standbys: %w", s, standbys, err)
 			}
+			fmt.Fprintf(&r.tables, "| %s | %d | %d | %d | %.1f | %.1f |\n", s, x.keys, x.rate, standbys, x.silent.Seconds(), x.took.Seconds())
 		}
 	}
 	return nil
 }
 
-func (b *bench) recovery(ctx context.Context, w workload, s side, r *report) (err error) {
+func (b *bench) recovery(ctx context.Context, w workload, s rig.Side) (x recoveryResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
 	defer cancel()
 	keys := int(recoveryKeys * b.scale)
-	// The topic stays empty until both instances have their tasks. A unique start time gives it a unique name.
-	w.input = input{keys: keys, every: 10, step: time.Millisecond, full: true, from: time.Duration(b.runs) * time.Millisecond}
-	if err := load(ctx, b.nodes[s.on].addr, w.input); err != nil {
-		return err
+	w.input = input{name: fmt.Sprint("to-count-", b.runs)} // empty until both instances have their tasks
+	if err := w.load(ctx, b.nodes[s.Broker].Addr); err != nil {
+		return x, err
 	}
 	var both [2]*contender // the first is killed
 	for i := range both {
 		if w.http, err = freeAddr(); err != nil {
-			return err
+			return x, err
 		}
 		if both[i], err = b.startContender(ctx, w, s); err != nil {
-			return err
+			return x, err
 		}
 		defer func() { err = errors.Join(err, both[i].close()) }()
 	}
 	left := both[1]
 	id := fmt.Sprintf("recovery-%d", b.runs)
-	if err := create(ctx, left.adm, id); err != nil {
-		return err
+	if err := rig.CreateTopics(ctx, left.adm, nil, id); err != nil {
+		return x, err
 	}
 	if err := startBoth(ctx, both, id); err != nil {
-		return err
+		return x, err
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(left.node.addr), kgo.DefaultProduceTopic(w.input.topic()), kgo.ProducerLinger(0),
+	client, err := kgo.NewClient(kgo.SeedBrokers(left.node.Addr), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ConsumeTopics(id), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
-		return fmt.Errorf("open a client: %w", err)
+		return x, fmt.Errorf("open a client: %w", err)
 	}
 	defer client.Close()
 	t := follow(ctx, client)
-	state := w.input
-	state.records = keys
-	if err := produce(ctx, client, state); err != nil {
-		return err
+	w.input.records = keys
+	if err := w.input.produce(ctx, client); err != nil {
+		return x, err
 	}
 	if err := t.await(ctx, keys); err != nil {
-		return err
+		return x, err
 	}
 
-	before, rate := steady, latencyRate
+	before, rate := steady, recoveryRate
 	if b.quick {
 		before, rate = before/5, rate/10
 	}
 	stop, sent := make(chan struct{}), make(chan int, 1)
 	begin := time.Now()
-	go func() { sent <- pace(ctx, client, w.input, rate, math.MaxInt, stop) }()
+	go func() { sent <- w.input.pace(ctx, client, rate, stop) }()
 	due := func(at time.Time) int { return keys + int(at.Sub(begin).Seconds()*float64(rate)) }
-	x := recoveryResult{side: s.name, on: s.on, standbys: w.standbys, keys: keys, rate: rate}
-	x.took, x.silent, err = t.measureKill(ctx, both[0].program.cmd.Process.Kill, before, due)
+	x = recoveryResult{keys: keys, rate: rate}
+	x.took, x.silent, err = t.measureKill(ctx, both[0].program.Kill, before, due)
 	close(stop)
 	if err = errors.Join(err, t.await(ctx, keys+<-sent)); err != nil {
-		return err
+		return x, err
 	}
-	r.recovered = append(r.recovered, x)
-	b.logf("recovery of %d keys, %d standbys: %s: in time again after %v, silent for %v", keys, w.standbys, s, x.took.Round(time.Millisecond), x.silent.Round(time.Millisecond))
-	return errors.Join(left.program.request("stop", "stopped"), left.remove(ctx, id))
+	b.logf("recovery of %d keys, %d standbys: %s: on time again after %v, silent for %v", keys, w.standbys, s, x.took.Round(time.Millisecond), x.silent.Round(time.Millisecond))
+	return x, errors.Join(left.program.Request("stop", "stopped"), left.remove(ctx, id))
 }
 
 // startBoth starts an application's instances and waits until each has half of the tasks.
 func startBoth(ctx context.Context, both [2]*contender, id string) error {
 	errs := make(chan error, len(both))
 	for _, c := range both {
-		go func() { errs <- c.program.request("run "+id+" "+id, "running") }()
+		go func() { errs <- c.program.Request("run "+id, "running") }()
 	}
 	if err := errors.Join(<-errs, <-errs); err != nil {
 		return err
@@ -135,7 +141,7 @@ func startBoth(ctx context.Context, both [2]*contender, id string) error {
 					own += len(topic.Partitions)
 				}
 			}
-			even = even && own*len(members) == partitions
+			even = even && own*len(members) == rig.Partitions
 		}
 		if even && len(members) >= len(both) {
 			return nil

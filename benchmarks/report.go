@@ -12,122 +12,62 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // A report holds the results of a run.
 type report struct {
-	took      time.Duration
-	kind      string // the caveat printed for a shortened run
-	machine   []string
-	cpus      string
-	other     string   // the directory of -against
-	left      []string // parts skipped for lack of time
-	failed    []error  // errors of workloads after which the run continued
-	nexmark   bool     // the rows belong to the "nexmark" group
-	starts    []start
-	rows      []row
-	engine    []engineRow
-	goBench   string // output of the Go benchmarks
-	patterns  []patternRow
-	restored  []restoreResult
-	latencies []latency
-	recovered []recoveryResult
-	queries   []queryResult
-	quotas    []quotaRun
-	loads     []brokerLoad
-	cluster   *clusterReport // nil unless the "cluster" group ran
-	connect   *connectReport // nil unless the "connect" group ran
-	growth    *growthReport  // nil unless the "growth" group ran
-	build     *buildReport   // nil unless the "build" group ran
+	notes  []string        // the machine and the settings
+	tables strings.Builder // Markdown
+	chart  string          // SVG; "" if the group has none
+	failed error
 }
 
-// A row is one side of a workload.
-type row struct {
-	workload, side, on string
-	cold               float64 // CPU time per record in us, in the first repetition
-	app, broker        float64 // the same in the median warm repetition
-	compilers          float64 // the same for the application's JIT compilers, not counted
-	least, total, most float64 // minimum, median and maximum of app + broker in the warm repetitions
-	rate               float64 // records per second, in the median repetition
-	appPeak            int64
-	brokerPeak         int64
-	times              float64 // total divided by the first side's total
-	read, written      int     // records
-	warm               int     // repetitions
+func (r *report) note(format string, args ...any) {
+	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-// add adds the rows of a workload. The first contender is the baseline for the others.
-func (r *report) add(w workload, all []*contender) {
-	var first float64
-	for i, c := range all {
-		warm := slices.Clone(c.samples[1:])
-		if len(warm) == 0 {
-			warm = c.samples
-		}
-		total := func(s sample) float64 { return s.perRecord(s.app + s.broker) }
-		slices.SortFunc(warm, func(a, b sample) int { return int(1000 * (total(a) - total(b))) })
-		mid := warm[len(warm)/2]
-		row := row{
-			workload: w.name, side: c.side.name, on: c.side.on, cold: total(c.samples[0]),
-			app: mid.perRecord(mid.app), broker: mid.perRecord(mid.broker), compilers: mid.perRecord(mid.compilers),
-			least: total(warm[0]), total: total(mid), most: total(warm[len(warm)-1]),
-			rate: mid.rate, appPeak: mid.appPeak, brokerPeak: mid.brokerPeak,
-			read: mid.records, written: c.written, warm: len(c.samples) - 1,
-		}
-		if i == 0 {
-			first = row.total
-		}
-		row.times = row.total / first
-		r.rows = append(r.rows, row)
+func (r *report) markdown() string {
+	var b strings.Builder
+	b.WriteString("# Benchmarks\n\n")
+	for _, line := range r.notes {
+		fmt.Fprintf(&b, "- %s\n", line)
 	}
-}
-
-// slowest returns the lowest rate among a workload's rows in records per second, or 0 if it has no rows.
-func (r *report) slowest(workload string) int {
-	least := 0
-	for _, x := range r.rows {
-		if x.workload == workload && (least == 0 || int(x.rate) < least) {
-			least = int(x.rate)
+	if r.failed != nil {
+		for line := range strings.Lines(r.failed.Error()) {
+			fmt.Fprintf(&b, "- Failed: %.300s\n", strings.TrimSpace(line))
 		}
 	}
-	return least
+	return b.String() + "\n" + strings.TrimRight(r.tables.String(), "\n") + "\n"
 }
 
-// write prints the tables. If out is set, it also saves them as Markdown and as a chart, and saves the output of the Go
-// benchmarks for benchstat.
+// write prints the report. If out is set, it also saves it as out.md, and its chart as out.svg.
 func (r *report) write(w io.Writer, out string) error {
 	text := r.markdown()
-	if _, err := io.WriteString(w, text); err != nil {
-		return fmt.Errorf("write the result: %w", err)
+	_, err := io.WriteString(w, text)
+	if err == nil && out != "" {
+		err = os.WriteFile(out+".md", []byte(text), 0o644)
 	}
-	if out == "" {
-		return nil
+	if err == nil && out != "" && r.chart != "" {
+		err = os.WriteFile(out+".svg", []byte(r.chart), 0o644)
 	}
-	files := map[string]string{out + ".md": text}
-	if len(r.rows) > 0 {
-		files[out+".svg"] = r.chart()
-	}
-	if r.goBench != "" {
-		files[out+".txt"] = r.goBench
-	}
-	for name, content := range files {
-		if err := os.WriteFile(name, []byte(content), 0o644); err != nil {
-			return fmt.Errorf("write the result: %w", err)
-		}
+	if err != nil {
+		return fmt.Errorf("write the report: %w", err)
 	}
 	return nil
 }
 
-// machine describes the hardware and the software versions of the run.
-func machine(ctx context.Context) []string {
-	lines := []string{fmt.Sprintf("%s/%s, %d processors, %s", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.Version())}
+// circumstances describes the hardware, the software versions and the flags that affect all figures.
+func (b *bench) circumstances(ctx context.Context) []string {
+	lines := []string{fmt.Sprintf("%s/%s, %d CPUs, %s", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.Version())}
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
 		_, rest, _ := strings.Cut(string(text), "model name\t: ")
 		model, _, _ := strings.Cut(rest, "\n")
 		lines[0] += ", " + model
 	}
 	if text, err := os.ReadFile("/proc/sys/net/ipv4/tcp_congestion_control"); err == nil {
-		lines = append(lines, "congestion control of TCP: "+strings.TrimSpace(string(text)))
+		lines = append(lines, "TCP congestion control: "+strings.TrimSpace(string(text)))
 	}
 	for _, argv := range [][]string{{"java", "-version"}, {"git", "rev-parse", "--short", "HEAD"}} {
 		if text, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err == nil {
@@ -135,5 +75,27 @@ func machine(ctx context.Context) []string {
 			lines = append(lines, argv[0]+": "+first)
 		}
 	}
+	if b.cpus != "" {
+		lines = append(lines, "All programs share the CPUs "+b.cpus+".")
+	}
+	if b.other != "" {
+		lines = append(lines, "The other build is in "+b.other+".")
+	}
+	if b.quick || b.scale < 1 {
+		lines = append(lines, fmt.Sprintf("This is a shortened run (-scale %g). The JVMs are not warm, so do not quote its figures.", b.scale))
+	}
 	return lines
+}
+
+// heading begins a table. columns and align are its first two lines.
+func heading(b *strings.Builder, title, columns, align string) {
+	fmt.Fprintf(b, "## %s\n\n%s\n%s\n", title, columns, align)
+}
+
+func ms(d time.Duration) string { return fmt.Sprintf("%.2f", float64(d.Microseconds())/1000) }
+
+// quantiles returns the median and the 99th percentile of times, which it sorts.
+func quantiles(times []time.Duration) (p50, p99 time.Duration) {
+	slices.Sort(times)
+	return rig.Percentile(times, 50), rig.Percentile(times, 99)
 }

@@ -18,37 +18,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/benchmarks/internal/app"
-	"github.com/millrace/millrace/benchmarks/nexmark/queries"
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 	"github.com/millrace/millrace/broker"
 )
 
-// printed is what the engine's benchmarks print.
-const printed = `goos: linux
-BenchmarkEngine/workload=map_and_filter-2  	       5	 250000000 ns/op	        98.00 B/record	         0.1000 allocs/record	        90.0 cpu-ns/record	98 B/op
-BenchmarkEngine/workload=map_and_filter-2  	       5	 250000000 ns/op	        99.00 B/record	         0.2000 allocs/record	        70.0 cpu-ns/record	98 B/op
-BenchmarkEngine/workload=map_and_filter-2  	       5	 250000000 ns/op	        97.00 B/record	         0.3000 allocs/record	        80.0 cpu-ns/record	98 B/op
-BenchmarkEngine/workload=count-2           	       5	 250000000 ns/op	        10.00 B/record	         0 allocs/record	       200.0 cpu-ns/record
-PASS
-`
-
-// TestMain makes this program the ones that the harness starts, by the name it is
-// called by.
+// TestMain lets the test binary act as the program bench-app, if it is called by that name.
 func TestMain(m *testing.M) {
-	switch filepath.Base(os.Args[0]) {
-	case "bench-app", "bench-nexmark":
-		if err := app.Run(os.Args[1:], os.Stdin, os.Stdout, queries.Build); err != nil {
-			fmt.Fprintln(os.Stderr, "app:", err)
-			os.Exit(1)
-		}
-	case "bench-engine.test":
-		fmt.Print(printed)
-	default:
+	if filepath.Base(os.Args[0]) != "bench-app" {
 		os.Exit(m.Run())
+	}
+	if err := app.Run(os.Args[1:], os.Stdin, os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "app:", err)
+		os.Exit(1)
 	}
 }
 
-// smoke is a bench without Java and without a JVM's peers: Millrace on a broker in this
-// process, and on one in its own.
+// smoke returns a bench that needs no Java: its only side is Millrace, on a broker in this process.
 func smoke(t *testing.T) *bench {
 	t.Helper()
 	if _, err := os.Stat("/proc/self/stat"); err != nil {
@@ -59,13 +44,11 @@ func smoke(t *testing.T) *bench {
 		t.Fatal(err)
 	}
 	b := &bench{
-		bin: t.TempDir(), dir: t.TempDir(), scale: 0.001, warm: 1, limit: time.Hour, linger: linger, backend: "pebble",
-		sides: "Millrace on", begin: time.Now(), nodes: map[string]*node{}, quick: true,
+		bin: t.TempDir(), dir: t.TempDir(), scale: 0.001, warm: 1, limit: time.Hour, backend: "pebble",
+		sides: "bundled", begin: time.Now(), quick: true,
 	}
-	for _, name := range []string{"bench-app", "bench-nexmark", "bench-engine.test"} {
-		if err := os.Symlink(self, filepath.Join(b.bin, name)); err != nil {
-			t.Fatal(err)
-		}
+	if err := os.Symlink(self, filepath.Join(b.bin, "bench-app")); err != nil {
+		t.Fatal(err)
 	}
 	logs, err := broker.Open(t.Context(), broker.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -76,120 +59,28 @@ func smoke(t *testing.T) *bench {
 			t.Error(err)
 		}
 	})
-	b.nodes[ours] = &node{name: ours, addr: logs.Addr(), pid: os.Getpid()}
+	b.nodes = map[string]*rig.Broker{rig.Bundled: {Addr: logs.Addr(), PID: os.Getpid()}}
 	return b
 }
 
-// withoutKafka leaves the sides out that need a JVM or the module of the peers.
-func (b *bench) withoutKafka() []side {
-	var some []side
-	for _, s := range sides() {
-		if s.name == "Millrace" && s.on != theirs {
-			some = append(some, s)
-		}
-	}
-	return some
-}
+var bundled = rig.Sides([]string{"bundled"}, false)
 
-func TestHarnessMeasuresWithoutPeers(t *testing.T) {
+func TestNexmarkWaitsForRepartitionTopicsAndContinuesAfterAWrongOutput(t *testing.T) {
 	b := smoke(t)
-	b.among = b.withoutKafka()
-	r := &report{}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	if err := b.programs(ctx, r); err != nil {
-		t.Fatal(err)
-	}
-	for _, w := range workloads(b.scale) {
-		switch w.topology {
-		case "count-window": // 10 records a key are no window
-			w.input.keys = 5
-		case "hopping", "session", "stream-stream", "stream-table":
-			if testing.Short() {
-				continue
-			}
-		}
-		if w.long || strings.Contains(w.name, "1 M") || strings.Contains(w.name, "in memory") {
-			continue
-		}
-		if err := b.measure(ctx, w, time.Now(), r); err != nil {
-			t.Fatalf("%s: %v", w.name, err)
-		}
-	}
-	b.scale = 0.002
-	for _, part := range []func(context.Context, *report) error{b.restores, b.engine} {
-		if err := part(ctx, r); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, x := range r.rows {
-		if x.rate <= 0 || x.appPeak < 1<<20 {
-			t.Errorf("nothing was measured: %+v", x)
-		}
-	}
-	out := filepath.Join(t.TempDir(), "result")
-	if err := r.write(t.Output(), out); err != nil {
-		t.Fatal(err)
-	}
-	for name, want := range map[string]string{".md": "## Restore", ".svg": "</svg>", ".txt": "BenchmarkEngine"} {
-		if text, err := os.ReadFile(out + name); err != nil || !strings.Contains(string(text), want) {
-			t.Errorf("%s%s: %v; want %q in it, have\n%s", out, name, err, want, text)
-		}
-	}
-}
-
-func TestWrongOutputsDoNotCount(t *testing.T) {
-	b := smoke(t)
-	b.among = b.withoutKafka()[:1]
-	w := workloads(b.scale)[0]
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	if err := fill(ctx, b.nodes[ours].addr, w); err != nil {
-		t.Fatal(err)
-	}
-	c, err := b.startContender(ctx, w, b.among[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := c.close(); err != nil {
-			t.Error(err)
-		}
-	}()
-	if err := c.repetition(ctx, w, "once"); err != nil {
-		t.Fatal(err)
-	}
-	want, err := c.check(ctx, w, "once", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.check(ctx, w, "once", want); err != nil {
-		t.Errorf("the same output: %v", err)
-	}
-	for key := range want {
-		delete(want, key)
-		break
-	}
-	if _, err := c.check(ctx, w, "once", want); err == nil || !strings.Contains(err.Error(), "1 of ") {
-		t.Errorf("a key too many: %v", err)
-	}
-}
-
-func TestNexmarkWaitsForRepartitionTopicsAndGoesOnAfterAWrongOutput(t *testing.T) {
-	b := smoke(t)
-	b.among, b.warm = nexmarkSides()[:1], 0
 	if _, err := nexmarkWorkloads(b.scale, []string{"q10"}); err == nil {
 		t.Error("an unknown query is accepted")
 	}
-	rows, err := nexmarkWorkloads(b.scale, []string{"q0", "q4", "foreign-key-join"})
+	workloads, err := nexmarkWorkloads(b.scale, []string{"q0", "q4", "foreign-key-join"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows[0].topology = "q1"
-	r := &report{}
-	b.nexmark(t.Context(), rows, r)
-	if text := r.markdown(); len(r.rows) != 2 || !strings.Contains(text, "failed: q0, pass-through: the outputs") {
-		t.Errorf("want a wrong output of q0, and two rows, have\n%s", text)
+	workloads[0].topology = "q1"
+	rows, err := b.measureQueries(t.Context(), workloads, bundled)
+	if len(rows) != 2 || err == nil || !strings.Contains(err.Error(), "the output is wrong") {
+		t.Fatalf("%d rows and the error %v, want two rows and a wrong output", len(rows), err)
+	}
+	if x := rows[0]; x.engine <= 0 || x.written == 0 || x.peak < 1<<20 {
+		t.Errorf("nothing was measured: %+v", x)
 	}
 }
 
@@ -228,28 +119,15 @@ func TestRecoveryFromAKillCountsEachRecordOnce(t *testing.T) {
 		t.Skip("waits for the end of a session")
 	}
 	b := smoke(t)
-	r := &report{}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	w := workload{name: "recovery", topology: "count", stores: "memory", session: recoverySession}
-	if err := b.recovery(ctx, w, guarantees()[0], r); err != nil {
-		t.Fatal(err)
-	}
-	if x := r.recovered[0]; x.silent <= 0 || x.took <= 0 {
-		t.Errorf("recovered = %+v", x)
+	x, err := b.recovery(t.Context(), workload{topology: "count", inMemory: true, exactlyOnce: true, session: recoverySession}, bundled[0])
+	if err != nil || x.silent <= 0 || x.took <= 0 {
+		t.Errorf("recovery() = %+v, %v", x, err)
 	}
 }
 
-func TestLatencyIsMeasuredFromTheIntendedTime(t *testing.T) {
-	b := smoke(t)
-	r := &report{}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	w := workload{name: "latency", topology: "pass", stores: "memory"}
-	if err := b.latency(ctx, w, b.withoutKafka()[:1], 200, 1, r); err != nil {
-		t.Fatal(err)
-	}
-	if l := r.latencies[0]; l.p50 <= 0 || l.p99 < l.p50 || l.worst < l.p99 || l.usual != l.p99 {
-		t.Errorf("latency = %+v", l)
+func TestQueriesAreMeasuredWhileRecordsArrive(t *testing.T) {
+	w := workload{topology: "count", inMemory: true, cached: true, input: input{name: "to-count", records: queryKeys}}
+	if q, err := smoke(t).query(t.Context(), w, bundled[0], 1); err != nil || q.p50 <= 0 || q.rate <= 0 {
+		t.Errorf("query() = %+v, %v", q, err)
 	}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Program app is Millrace's side of the benchmarks: see internal/app.
+// Program app is Millrace's side of the groups nexmark, recovery and queries: see internal/app.
 package main
 
 import (
@@ -11,7 +11,7 @@ import (
 )
 
 func main() {
-	if err := app.Run(os.Args[1:], os.Stdin, os.Stdout, nil); err != nil {
+	if err := app.Run(os.Args[1:], os.Stdin, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "app:", err)
 		os.Exit(1)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Both sides of the comparison encode a value's fields in order, big-endian: a number as 8 bytes, a string as a 2-byte
-// length and UTF-8. Neither uses reflection, so the results compare engines and not serialization libraries.
+// All sides of the comparison encode a value's fields in order, big-endian: a number as 8 bytes, a string as a 2-byte
+// length and UTF-8. None uses reflection, so the results compare engines and not serialization libraries.
 
 func numbers(dst []byte, all ...int64) []byte {
 	for _, n := range all {

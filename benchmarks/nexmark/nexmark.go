@@ -3,8 +3,8 @@
 // Package nexmark defines NEXMark, a benchmark about an auction site: the events, a seeded generator, and a naive
 // computation of each query's result.
 //
-// The programs for Millrace are in package queries, and those for Kafka Streams in
-// benchmarks/peers/src/main/java/Nexmark.java. docs/internals/nexmark.md explains how they are compared, and where they
+// The programs for Millrace are in package queries, and those for Kafka Streams and Flink SQL are Nexmark.java and
+// NexmarkFlink.java under benchmarks/peers. docs/internals/nexmark.md explains how they are compared, and where they
 // differ from the suite's SQL.
 package nexmark
 
@@ -26,7 +26,7 @@ type Output uint8
 const (
 	Stream  Output = iota // each record is a result
 	Updates               // a table, with a record per update
-	Folded                // a table, with a record per changed row and commit
+	Cached                // a table, with a record per changed row and commit
 )
 
 // Queries returns all queries. The last two are not part of NEXMark.
@@ -39,16 +39,16 @@ func Queries() []Query {
 		{"q2", "selection", bids, Stream, 4 * million, 0, naiveSelection},
 		{"q2-early", "selection before values are decoded", bids, Stream, 4 * million, 0, naiveSelection},
 		{"q3", "local item suggestion", sellers, Updates, 4 * million, 0, naiveLocalItems},
-		{"q4", "average price by category", sales, Folded, 400_000, 0, naiveCategoryPrices},
-		{"q5", "hot items", bids, Folded, 400_000, 0, naiveHotItems},
-		{"q6", "average price by seller", sales, Folded, 400_000, 0, naiveSellerPrices},
-		{"q7", "highest bid", bids, Folded, million, 0, naiveHighestBid},
+		{"q4", "average price by category", sales, Cached, 400_000, 0, naiveCategoryPrices},
+		{"q5", "hot items", bids, Cached, 400_000, 0, naiveHotItems},
+		{"q6", "average price by seller", sales, Cached, 400_000, 0, naiveSellerPrices},
+		{"q7", "highest bid", bids, Cached, million, 0, naiveHighestBid},
 		{"q8", "new sellers", sellers, Updates, 4 * million, 0, naiveNewSellers},
-		{"q9", "winning bids", sales, Folded, 400_000, 0, naiveWinningBids},
-		{"q11", "user sessions", bids, Folded, 400_000, 0, naiveUserSessions},
-		{"q12", "bids by user and window", bids, Folded, million, 0, naiveUserWindows},
-		{"q17", "auction statistics", bids, Folded, million, 0, naiveAuctionStatistics},
-		{"q18", "last bid", bids, Folded, 400_000, 0, naiveLastBid},
+		{"q9", "winning bids", sales, Cached, 400_000, 0, naiveWinningBids},
+		{"q11", "user sessions", bids, Cached, 400_000, 0, naiveUserSessions},
+		{"q12", "bids by user and window", bids, Cached, million, 0, naiveUserWindows},
+		{"q17", "auction statistics", bids, Cached, million, 0, naiveAuctionStatistics},
+		{"q18", "last bid", bids, Cached, 400_000, 0, naiveLastBid},
 		{"table-join", "auctions with their latest bid", sales, Updates, 400_000, 0, naiveTableJoin},
 		{"foreign-key-join", "auctions with their seller", sellers, Updates, 2 * million, 10_000, naiveForeignKeyJoin},
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,14 +23,7 @@ type broker struct {
 // startBroker starts the named broker with its default settings, warms it up, and measures the selected flows alone.
 func (g *group) startBroker(ctx context.Context, name string) (_ *broker, err error) {
 	b := &broker{feedAlone: map[int]float64{}}
-	switch name {
-	case rig.Kafka:
-		b.Broker, err = rig.StartKafka(ctx, filepath.Join(g.Dir, "kafka"))
-	case rig.Bundled:
-		b.Broker, err = rig.StartBundled(ctx, g.Bin, filepath.Join(g.Dir, "broker"))
-	default:
-		b.Broker, err = rig.StartBundled(ctx, g.Against, filepath.Join(g.Dir, "other-broker"))
-	}
+	b.Broker, err = rig.StartBroker(ctx, name, g.Dir, g.Bin, g.Against)
 	if err != nil {
 		return nil, err
 	}

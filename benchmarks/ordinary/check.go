@@ -113,12 +113,3 @@ func (c *checker) latencies(from, to int64, sends []send) []time.Duration {
 	slices.Sort(all)
 	return all
 }
-
-// percentile returns the smallest of the sorted values that at least p percent of them do not exceed, or 0 if there
-// are none.
-func percentile(sorted []time.Duration, p int) time.Duration {
-	if len(sorted) == 0 {
-		return 0
-	}
-	return sorted[(len(sorted)*p+99)/100-1]
-}

@@ -74,7 +74,9 @@ func (f *feed) table(ctx context.Context, customers int, at int64) error {
 }
 
 // tick advances event time to at.
-func (f *feed) tick(ctx context.Context, at int64) error { return f.produce(ctx, ticks(f.id+"-orders", at)) }
+func (f *feed) tick(ctx context.Context, at int64) error {
+	return f.produce(ctx, ticks(f.id+"-orders", at))
+}
 
 // backlog produces a phase's events in one transaction, so that a running engine gets them all at once. It calls ready
 // just before the commit.

@@ -13,7 +13,7 @@ import (
 // A row has the figures of one job under one load on one side.
 type row struct {
 	job, load        string
-	side             side
+	side             rig.Side
 	records, results int
 	// CPU time per record in µs. The broker's excludes the producer of the input.
 	engine, broker float64
@@ -34,42 +34,29 @@ func (x row) figures() string {
 	return s
 }
 
-// A meter measures an engine and its broker from start to stop.
+// A meter measures an engine and its broker from start to stop, and has the engine write profiles meanwhile.
 type meter struct {
-	engine  *rig.Process
-	broker  int    // process id
-	profile string // the name of the engine's profiles; "" for none
-
-	before, after [2]rig.Usage // of the engine and the broker
+	rig.Meter
+	program *rig.Process
+	profile string // the name of the profiles; "" for none
 }
 
 func (m *meter) start() error {
 	if m.profile != "" {
-		if err := m.engine.Request("profile "+m.profile, "ok"); err != nil {
+		if err := m.program.Request("profile "+m.profile, "ok"); err != nil {
 			return err
 		}
 	}
-	return errors.Join(m.engine.Err(), rig.ResetPeak(m.engine.PID()), rig.ResetPeak(m.broker), m.read(&m.before))
+	return errors.Join(m.program.Err(), rig.ResetPeak(m.Engine), rig.ResetPeak(m.Broker), m.Start())
 }
 
-func (m *meter) stop() error {
-	if err := m.read(&m.after); err != nil || m.profile == "" {
-		return err
+// stop sets the CPU times and the memory of a row that has its number of records.
+func (m *meter) stop(x *row) error {
+	engine, broker, err := m.Stop()
+	x.engine, x.compilers = rig.PerRecord(engine.CPU, x.records), rig.PerRecord(engine.Compilers, x.records)
+	x.broker, x.enginePeak, x.brokerPeak = rig.PerRecord(broker.CPU, x.records), engine.Peak, broker.Peak
+	if err != nil || m.profile == "" {
+		return errors.Join(m.program.Err(), err)
 	}
-	return m.engine.Request("end", "ok")
-}
-
-func (m *meter) read(to *[2]rig.Usage) (err error) {
-	if to[0], err = rig.Used(m.engine.PID()); err == nil {
-		to[1], err = rig.Used(m.broker)
-	}
-	return err
-}
-
-// fill sets the CPU times and the memory of a row that has its number of records.
-func (m *meter) fill(x *row) {
-	x.engine = rig.PerRecord(m.after[0].CPU-m.before[0].CPU, x.records)
-	x.compilers = rig.PerRecord(m.after[0].Compilers-m.before[0].Compilers, x.records)
-	x.broker = rig.PerRecord(m.after[1].CPU-m.before[1].CPU, x.records)
-	x.enginePeak, x.brokerPeak = m.after[0].Peak, m.after[1].Peak
+	return m.program.Request("end", "ok")
 }

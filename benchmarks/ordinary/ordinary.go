@@ -4,7 +4,7 @@
 // exactly-once, on Millrace, Flink SQL and Kafka Streams. It checks every result against a naive computation, and
 // reports CPU time, memory and latency. docs/internals/performance.md describes the method.
 //
-// The jobs themselves are in ./app, and in OrdinaryFlink.java, OrdinaryStreams.java and byhand under ../peers.
+// The jobs themselves are in ./jobs, and in OrdinaryFlink.java, OrdinaryStreams.java and byhand under ../peers.
 package ordinary
 
 import (
@@ -14,18 +14,20 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // Options select what to measure.
 type Options struct {
 	// Only has names of jobs and loads. Default: all jobs, and all loads.
 	Only []string
-	// Sides is a comma-separated list of sides. Default: all on Apache Kafka, and Millrace on the bundled broker.
-	Sides string
+	// Sides has some of the names that [Sides] returns.
+	Sides []string
 	// Scale multiplies the size of the backlogs and warm-ups. Above 1, it also lengthens the flows.
 	Scale float64
-	// PhaseLimit is the time limit for one load on one side.
-	PhaseLimit time.Duration
+	// Limit is the time limit for one load on one side.
+	Limit time.Duration
 	// Bin is the directory of the programs millrace, bench-ordinary and bench-byhand.
 	Bin string
 	// Against is the Bin of another build, which is then measured too. Default: none.
@@ -42,7 +44,6 @@ type Options struct {
 type group struct {
 	Options
 	jobs      []job
-	sides     []side
 	selection selection
 	start     time.Time           // of event time: in the past, since Apache Kafka rejects timestamps from the future
 	java      map[string][]string // the commands of the Java programs, by engine
@@ -55,16 +56,13 @@ type group struct {
 }
 
 // Run measures what o selects. If a side fails a job, Run continues with the next. It then returns an error and a report
-// of all other rows.
+// of all other rows, if there are any.
 func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	g := &group{
 		Options: o, java: map[string][]string{}, brokers: map[string]*broker{},
 		start: time.Now().Add(-12 * time.Hour).Truncate(time.Hour),
 	}
 	if g.jobs, g.selection, err = selectJobs(o.Only, o.Scale); err != nil {
-		return nil, err
-	}
-	if g.sides, err = selectSides(o.Sides, o.Against != ""); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -75,15 +73,15 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	r := &Report{jobs: g.jobs}
 	var failed error
 	for _, j := range g.jobs {
-		for _, s := range g.sides {
-			runs := plan(j, s.engine, g.selection, g.start)
-			if len(runs) == 0 || slices.Contains(j.without, s.engine) {
+		for _, s := range rig.Sides(o.Sides, o.Against != "") {
+			runs := plan(j, s.Engine, g.selection, g.start)
+			if len(runs) == 0 || slices.Contains(j.without, s.Engine) {
 				continue
 			}
 			if err := errors.Join(ctx.Err(), g.prepare(ctx, s)); err != nil {
-				return r, errors.Join(failed, err)
+				return r.orNil(), errors.Join(failed, err)
 			}
-			t := &trial{group: g, job: j, side: s, broker: g.brokers[s.broker], data: filepath.Join(g.Dir, j.name+"-"+s.name)}
+			t := &trial{group: g, job: j, side: s, broker: g.brokers[s.Broker], data: filepath.Join(g.Dir, j.name+"-"+s.Name)}
 			rows, err := t.measure(ctx, runs)
 			if err != nil {
 				err = fmt.Errorf("%s, %s: %w", j.name, s, err)
@@ -96,7 +94,7 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	if len(r.rows) == 0 && failed == nil {
 		return nil, errors.New("none of the selected sides runs the selected jobs and loads")
 	}
-	return r, failed
+	return r.orNil(), failed
 }
 
 // selectJobs sorts the names on the command line into jobs and loads.
@@ -111,7 +109,7 @@ func selectJobs(names []string, scale float64) (selected []job, s selection, err
 	if !s.backlog && len(s.flows) == 0 {
 		s.backlog, s.flows = true, flows
 	}
-	for _, j := range jobs() {
+	for _, j := range catalog() {
 		known = append(known, j.name)
 		if slices.Contains(names, j.name) || j.name == jobTumbling && slices.Contains(names, jobHopping) {
 			selected = append(selected, j)
@@ -123,7 +121,7 @@ func selectJobs(names []string, scale float64) (selected []job, s selection, err
 		}
 	}
 	if len(selected) == 0 {
-		selected = jobs()
+		selected = catalog()
 	}
 	if !slices.ContainsFunc(selected, func(j job) bool { return j.flows }) {
 		s.flows = nil
@@ -132,18 +130,18 @@ func selectJobs(names []string, scale float64) (selected []job, s selection, err
 }
 
 // prepare compiles a side's program and starts its broker, unless an earlier side has done so.
-func (g *group) prepare(ctx context.Context, s side) error {
-	if g.java[s.engine] == nil {
-		if err := g.compile(ctx, s.engine); err != nil {
+func (g *group) prepare(ctx context.Context, s rig.Side) error {
+	if g.java[s.Engine] == nil {
+		if err := g.compile(ctx, s.Engine); err != nil {
 			return err
 		}
 	}
-	if g.brokers[s.broker] == nil {
-		b, err := g.startBroker(ctx, s.broker)
+	if g.brokers[s.Broker] == nil {
+		b, err := g.startBroker(ctx, s.Broker)
 		if err != nil {
 			return err
 		}
-		g.brokers[s.broker] = b
+		g.brokers[s.Broker] = b
 	}
 	return nil
 }

@@ -17,6 +17,13 @@ type Report struct {
 	rows []row
 }
 
+func (r *Report) orNil() *Report {
+	if len(r.rows) == 0 {
+		return nil
+	}
+	return r
+}
+
 // loads has the loads in the order of the report.
 var loads = []string{loadBacklog, loadDense, flows[0].load, flows[1].load}
 
@@ -85,21 +92,16 @@ func (r *Report) writeRow(b *strings.Builder, x row) {
 		notes = append(notes, v.String())
 	}
 	fmt.Fprintf(b, "| %s | %s | **%s** | %s | %s | %s | %s | %s | %d | %d | %s | %s | %s |\n", load, x.side,
-		rig.Figure(x.total()), rig.Figure(x.engine), rig.Figure(x.broker), rig.Figure(x.compilers), r.ratio(x, flink), r.ratio(x, streams),
+		rig.Figure(x.total()), rig.Figure(x.engine), rig.Figure(x.broker), rig.Figure(x.compilers), r.ratio(x, rig.Flink), r.ratio(x, rig.Streams),
 		x.enginePeak>>20, x.brokerPeak>>20, p50, p99, strings.Join(notes, "; "))
 }
 
-func (v verdict) String() string {
-	if v.met {
-		return v.target + ": met"
-	}
-	return v.target + ": **missed**"
-}
+func (v verdict) String() string { return v.target + ": " + rig.Verdict(v.met) }
 
 // ratio returns the CPU time of x divided by a peer's, or "" if the peer was not measured or is x itself.
 func (r *Report) ratio(x row, peer string) string {
 	y, ok := r.find(x, peer, rig.Kafka)
-	if !ok || x.side.engine == peer {
+	if !ok || x.side.Engine == peer {
 		return ""
 	}
 	return fmt.Sprintf("%.2f", x.total()/y.total())
@@ -136,10 +138,10 @@ func (r *Report) Chart() string {
 			p := rig.Panel{Title: j.title + ", " + load}
 			for _, x := range r.of(j, load) {
 				bar := rig.Bar{Label: x.side.String(), Engine: x.engine, Broker: max(0, x.broker)}
-				if ratio := r.ratio(x, flink); ratio != "" {
+				if ratio := r.ratio(x, rig.Flink); ratio != "" {
 					bar.Note = "(" + ratio + " × Flink)"
 				}
-				if x.side.engine != byHand {
+				if x.side.Engine != rig.ByHand {
 					p.Bars = append(p.Bars, bar)
 				}
 			}

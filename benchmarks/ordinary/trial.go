@@ -21,7 +21,7 @@ import (
 type trial struct {
 	*group
 	job     job
-	side    side
+	side    rig.Side
 	broker  *broker
 	data    string // the program's directory
 	program *rig.Process
@@ -43,7 +43,7 @@ func (t *trial) measure(ctx context.Context, runs []run) (rows []row, err error)
 		}
 	}()
 	for i, r := range runs {
-		if t.feed, err = newFeed(ctx, t.broker.Addr, fmt.Sprintf("%s.%s.%d", strings.ReplaceAll(t.job.name, "-", ""), t.side.name, i)); err != nil {
+		if t.feed, err = newFeed(ctx, t.broker.Addr, fmt.Sprintf("%s.%s.%d", strings.ReplaceAll(t.job.name, "-", ""), t.side.Name, i)); err != nil {
 			return nil, err
 		}
 		feeds = append(feeds, t.feed)
@@ -64,7 +64,7 @@ func (t *trial) execute(ctx context.Context, r run) (rows []row, err error) {
 		return nil, err
 	}
 	if t.program == nil {
-		t.program, err = rig.Launch(ctx, t.data+".log", t.command(t.side.engine, t.job.name, t.broker.Addr, t.feed.id, t.data, r.grace)...)
+		t.program, err = rig.Launch(ctx, t.data+".log", t.command(t.side.Engine, t.job.name, t.broker.Addr, t.feed.id, t.data, r.grace)...)
 	} else {
 		err = t.program.Request(fmt.Sprintf("restart %s %d", t.feed.id, r.grace), "ok")
 	}
@@ -114,18 +114,17 @@ func (t *trial) readResults(ctx context.Context) (stop func(), err error) {
 
 // phase feeds a phase, waits for its results, and returns its figures.
 func (t *trial) phase(ctx context.Context, p phase, events []event) (row, error) {
-	ctx, cancel := context.WithTimeout(ctx, t.PhaseLimit)
+	ctx, cancel := context.WithTimeout(ctx, t.Limit)
 	defer cancel()
-	m := &meter{engine: t.program, broker: t.broker.PID}
-	if t.Profiles != "" && t.side.isMillrace() && p.load != "" {
+	m := &meter{Meter: rig.Meter{Engine: t.program.PID(), Broker: t.broker.PID}, program: t.program}
+	if t.Profiles != "" && t.side.IsMillrace() && p.load != "" {
 		load := strings.NewReplacer(" records/s", "", ",", "", " ", "-").Replace(p.load)
-		m.profile = filepath.Join(t.Profiles, t.job.name+"-"+load+"-"+t.side.name)
+		m.profile = filepath.Join(t.Profiles, t.job.name+"-"+load+"-"+t.side.Name)
 	}
 	want := t.checker.want
 	x := row{job: t.job.name, load: p.load, side: t.side, records: p.records, results: want.dueBefore(p.to) - want.dueBefore(p.from+p.settle)}
 	if p.rate == 0 {
-		err := t.backlog(ctx, p, events, m)
-		m.fill(&x)
+		err := t.backlog(ctx, p, events, m, &x)
 		return x, err
 	}
 	x.records -= int(p.settle) * p.rate / 1000
@@ -138,18 +137,17 @@ func (t *trial) phase(ctx context.Context, p phase, events []event) (row, error)
 	if err != nil {
 		return row{}, err
 	}
-	if err := errors.Join(m.stop(), t.feed.tick(ctx, p.to), t.await(ctx, p, nil)); err != nil {
+	if err := errors.Join(m.stop(&x), t.feed.tick(ctx, p.to), t.await(ctx, p, nil)); err != nil {
 		return row{}, err
 	}
-	m.fill(&x)
 	x.broker -= t.broker.feedAlone[p.rate]
 	latencies := t.checker.latencies(p.from+p.settle, p.to-margin, sends)
-	x.p50, x.p99 = percentile(latencies, 50), percentile(latencies, 99)
+	x.p50, x.p99 = rig.Percentile(latencies, 50), rig.Percentile(latencies, 99)
 	return x, nil
 }
 
 // backlog measures from the commit of a backlog to its last result.
-func (t *trial) backlog(ctx context.Context, p phase, events []event, m *meter) (err error) {
+func (t *trial) backlog(ctx context.Context, p phase, events []event, m *meter, x *row) (err error) {
 	var ballast *rig.Ballast
 	defer func() {
 		if ballast != nil {
@@ -168,7 +166,7 @@ func (t *trial) backlog(ctx context.Context, p phase, events []event, m *meter) 
 	if err := t.await(ctx, p, ballast); err != nil {
 		return err
 	}
-	return m.stop()
+	return m.stop(x)
 }
 
 // await waits until all results that are due by the end of a phase have arrived. It frees the ballast, which may be

@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package app is Millrace's side of the benchmarks. It has the same topologies and takes the same commands as
-// benchmarks/peers/src/main/java/Peer.java.
+// Package app is Millrace's side of the groups nexmark, recovery and queries. It has the same topologies and takes the
+// same commands as benchmarks/peers/src/main/java/Peer.java.
 //
 // It reads one command per line, and responds to each with one line:
 //
-//	run APPLICATION OUTPUT   starts the topology; "running" when all its tasks run
-//	stop                     closes it; "stopped"
-//
-// With -broker it runs and uses a broker in its own process. Its first line of output is then "listening on ADDRESS",
-// so that the harness can fill and read topics.
+//	run APPLICATION   starts the topology, which writes the topic APPLICATION; "running" when all its tasks run
+//	stop              closes it; "stopped"
 package app
 
 import (
@@ -30,47 +27,46 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/benchmarks/internal/profile"
+	"github.com/millrace/millrace/benchmarks/nexmark/queries"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/app/gctune"
 	"github.com/millrace/millrace/internal/app/malloc"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/state/rocksdb"
+	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/window"
 )
 
-// Queries adds a query of NEXMark to a topology.
-type Queries func(t *processor.Topology, name, prefix, output string) error
-
-// Run parses the flags, then executes commands until the input ends. queries may be nil.
-func Run(argv []string, commands io.Reader, out io.Writer, queries Queries) error {
-	a := app{out: out, queries: queries}
+// Run parses the flags, then executes commands until the input ends.
+func Run(argv []string, commands io.Reader, out io.Writer) error {
+	a := app{out: out}
 	flags := flag.NewFlagSet("app", flag.ContinueOnError)
-	brokers := flags.String("brokers", "", "addresses of the cluster")
-	flags.StringVar(&a.topology, "topology", "", "which topology")
-	flags.StringVar(&a.input, "input", "", "the input topic")
-	flags.StringVar(&a.table, "table", "", "the topic of the other side of a join")
-	flags.StringVar(&a.nexmark, "nexmark", "", "the `prefix` of the input topics of a query of NEXMark")
-	flags.IntVar(&a.size, "size", 1, "the steps of the topology steps; the window of open-windows and suppress, in ms; of moving, in records")
-	flags.BoolVar(&a.folded, "folded", false, "send results on once a commit, not with every update")
+	brokers := flags.String("brokers", "", "the broker's address")
+	flags.StringVar(&a.topology, "topology", "", "count, or the name of a NEXMark query")
+	flags.StringVar(&a.input, "input", "", "the input topic of the count")
+	flags.StringVar(&a.nexmark, "nexmark", "", "the `prefix` of NEXMark's input topics")
+	flags.BoolVar(&a.cached, "cached", false, "the count emits once per commit, not on every update")
 	flags.StringVar(&a.stores, "stores", "memory", "memory, rocksdb or pebble")
-	flags.StringVar(&a.data, "data", "", "the folder of the stores")
-	flags.DurationVar(&a.cfg.CommitInterval, "commit", 100*time.Millisecond, "the commit interval")
-	flags.DurationVar(&a.linger, "linger", 10*time.Millisecond, "the producer's linger")
-	flags.IntVar(&a.cfg.Workers, "workers", 2, "workers")
-	flags.Int64Var(&a.cfg.MemoryLimit, "memory", 0, "bytes that the state may take; 0: the default")
-	flags.StringVar(&a.http, "http", "", "answer queries at this `host:port`")
+	flags.StringVar(&a.data, "data", "", "the directory of the stores")
+	commit := flags.Int64("commit", 100, "the commit interval in ms")
+	linger := flags.Int64("linger", 10, "the producer's linger in ms")
+	flags.IntVar(&a.cfg.Workers, "workers", 2, "the number of workers")
+	flags.StringVar(&a.http, "http", "", "serve queries at this `host:port`")
 	once := flags.Bool("exactly-once", false, "commit in transactions")
-	session := flags.Int64("session", 0, "the group's session time-out in ms; 0: the default")
-	flags.IntVar(&a.cfg.Standbys, "standbys", 0, "copies of each state on other instances")
-	dir := flags.String("broker", "", "run a broker in this process, with its logs in this `folder`")
-	flags.StringVar(&a.profile, "profile", "", "the beginning of the `names` of profiles: of each run NAME-APPLICATION.cpu and .mem")
+	session := flags.Int64("session", 0, "the group's session timeout in ms; 0 for the default")
+	flags.IntVar(&a.cfg.Standbys, "standbys", 0, "the number of standby replicas")
+	flags.StringVar(&a.profile, "profile", "", "write the profiles of each run to `name`-APPLICATION.cpu and .mem")
 	if err := flags.Parse(argv); err != nil {
 		return err
 	}
-	a.cfg.Brokers = strings.Split(*brokers, ",")
+	a.cfg.Brokers = []string{*brokers}
 	a.cfg.Queries.Address = a.http
+	a.cfg.CommitInterval = time.Duration(*commit) * time.Millisecond
 	a.cfg.SessionTimeout = time.Duration(*session) * time.Millisecond
 	if a.cfg.Workers == runtime.GOMAXPROCS(0) {
 		a.cfg.Workers = 0 // the default, which is the same number
@@ -79,52 +75,23 @@ func Run(argv []string, commands io.Reader, out io.Writer, queries Queries) erro
 		a.cfg.Guarantee = processor.AtLeastOnce
 	}
 	// franz-go compresses with Snappy by default; the other sides do not compress.
-	a.cfg.Client = []kgo.Opt{kgo.ProducerLinger(a.linger), kgo.ProducerBatchCompression(kgo.NoCompression())}
+	a.cfg.Client = []kgo.Opt{kgo.ProducerLinger(time.Duration(*linger) * time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	a.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	defer malloc.Tune()() // these three as in millrace.Main
 	defer gctune.Tune()()
 	defer gctune.Limit(processor.HeapLimit(a.cfg.MemoryLimit))()
-	err := a.startBroker(*dir)
-	if err == nil {
-		err = a.serve(commands)
-	}
-	if a.embedded != nil {
-		err = errors.Join(err, a.embedded.Close())
-	}
-	return err
-}
-
-// startBroker runs a broker in this process and points the application at it. It does nothing if dir is "".
-func (a *app) startBroker(dir string) error {
-	if dir == "" {
-		return nil
-	}
-	b, err := broker.Open(context.Background(), broker.Config{
-		Dir: dir, Listen: "127.0.0.1:0", Logger: a.cfg.Logger, Flush: broker.FlushPolicy{Mode: broker.FlushOS}, // as Kafka's default
-	})
-	if err != nil {
-		return fmt.Errorf("start a broker: %w", err)
-	}
-	a.embedded = b
-	a.cfg.Brokers, a.cfg.Dial = b.Bootstrap(), b.Dial
-	fmt.Fprintln(a.out, "listening on", b.Addr())
-	return nil
+	return a.serve(commands)
 }
 
 // An app runs one topology, again and again.
 type app struct {
-	topology, input, table string
-	queries                Queries
-	nexmark                string
-	size                   int
-	folded                 bool
-	stores, data           string
-	profile                string
-	http                   string
-	linger                 time.Duration
-	out                    io.Writer
-	cfg                    processor.Config
-	embedded               *broker.Broker // nil if the broker is elsewhere
+	topology, input, nexmark string
+	cached                   bool
+	stores, data             string
+	profile                  string
+	http                     string
+	out                      io.Writer
+	cfg                      processor.Config
 
 	running     *processor.App
 	stopQueries func() // stops the HTTP server
@@ -135,8 +102,8 @@ type app struct {
 func (a *app) serve(in io.Reader) error {
 	for commands := bufio.NewScanner(in); commands.Scan(); {
 		switch words := strings.Fields(commands.Text()); {
-		case len(words) == 3 && words[0] == "run":
-			if err := a.run(words[1], words[2]); err != nil {
+		case len(words) == 2 && words[0] == "run":
+			if err := a.run(words[1]); err != nil {
 				return err
 			}
 			fmt.Fprintln(a.out, "running")
@@ -146,15 +113,29 @@ func (a *app) serve(in io.Reader) error {
 			}
 			fmt.Fprintln(a.out, "stopped")
 		default:
-			return fmt.Errorf("order %q is not understood", commands.Text())
+			return fmt.Errorf("unknown command %q", commands.Text())
 		}
 	}
 	return nil
 }
 
-func (a *app) run(id, output string) error {
+// build returns the topology of the application id.
+func (a *app) build(id string) (*processor.Topology, error) {
 	t := processor.NewTopology(id)
-	if err := a.build(t, output); err != nil {
+	if a.topology != "count" {
+		return t, queries.Build(t, a.topology, a.nexmark, id)
+	}
+	mode := window.OnUpdate
+	if a.cached {
+		mode = window.OnCommit
+	}
+	kstream.From(t, topic.Of[string, []byte](a.input)).GroupByKey().Count("counts", ktable.Emit(mode)).To(topic.Of[string, int64](id))
+	return t, nil
+}
+
+func (a *app) run(id string) error {
+	t, err := a.build(id)
+	if err != nil {
 		return err
 	}
 	a.backend = a.store(filepath.Join(a.data, id))
@@ -167,11 +148,12 @@ func (a *app) run(id, output string) error {
 		}
 	}
 	wait := running
-	end, err := profile(a.profile, id)
-	if err != nil {
-		return err
+	a.end = func() error { return nil }
+	if a.profile != "" {
+		if a.end, err = profile.Start(a.profile + "-" + id); err != nil {
+			return err
+		}
 	}
-	a.end = end
 	started, err := processor.Start(context.Background(), t, a.cfg)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start %s: %w", id, err), a.close())
@@ -200,7 +182,7 @@ func (a *app) serveQueries() error {
 	}
 	l, err := net.Listen("tcp", a.http)
 	if err != nil {
-		return fmt.Errorf("answer queries: %w", err)
+		return fmt.Errorf("serve queries: %w", err)
 	}
 	server, ended := &http.Server{Handler: c, ReadHeaderTimeout: time.Minute}, make(chan struct{})
 	go func() {

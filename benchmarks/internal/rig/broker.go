@@ -35,6 +35,19 @@ type Broker struct {
 	Stop func() error
 }
 
+// StartBroker starts the named broker in a new subdirectory of dir. bin and otherBin are the directories of the two
+// builds, and flags are for their brokers.
+func StartBroker(ctx context.Context, name, dir, bin, otherBin string, flags ...string) (*Broker, error) {
+	switch name {
+	case Kafka:
+		return startKafka(ctx, filepath.Join(dir, "kafka"))
+	case Bundled:
+		return StartBundled(ctx, bin, filepath.Join(dir, "broker"), flags...)
+	default:
+		return StartBundled(ctx, otherBin, filepath.Join(dir, "other-broker"), flags...)
+	}
+}
+
 // StartBundled starts the broker of the millrace command in the directory bin, with its logs in dir.
 func StartBundled(ctx context.Context, bin, dir string, flags ...string) (*Broker, error) {
 	argv := []string{filepath.Join(bin, "millrace"), "broker", "--data", dir, "--listen", "127.0.0.1:0", "--log-level", "warn"}
@@ -55,8 +68,8 @@ var KafkaJVM = []string{
 	"-XX:+ExplicitGCInvokesConcurrent", KeepCompilers,
 }
 
-// StartKafka starts Apache Kafka in the new directory dir.
-func StartKafka(ctx context.Context, dir string) (*Broker, error) {
+// startKafka starts Apache Kafka in the new directory dir.
+func startKafka(ctx context.Context, dir string) (*Broker, error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create a directory: %w", err)
 	}

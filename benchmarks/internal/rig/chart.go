@@ -70,15 +70,3 @@ func (p Panel) draw(b *strings.Builder, x, y int) {
 func text(b *strings.Builder, x, y int, weight, s string) {
 	fmt.Fprintf(b, `<text x="%d" y="%d" font-weight="%s">%s</text>`+"\n", x, y, weight, html.EscapeString(s))
 }
-
-// Figure formats a measured value with two decimals below 10, one below 100, and none above.
-func Figure(x float64) string {
-	switch {
-	case x < 10:
-		return fmt.Sprintf("%.2f", x)
-	case x < 100:
-		return fmt.Sprintf("%.1f", x)
-	default:
-		return fmt.Sprintf("%.0f", x)
-	}
-}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
@@ -48,6 +49,6 @@ func javaCommand(ctx context.Context, dir, jars, source, class string) ([]string
 	if err := kafkanode.WriteLogging(logging); err != nil {
 		return nil, err
 	}
-	classpath := classes + string(os.PathListSeparator) + jars
+	classpath := strings.Join([]string{classes, source, jars}, string(os.PathListSeparator)) // the source may have META-INF
 	return append([]string{"java"}, kafkanode.CommandLine([]string{"-XX:+UseG1GC", KeepCompilers}, logging, classpath, class)...), nil
 }

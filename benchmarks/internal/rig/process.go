@@ -68,6 +68,9 @@ func (p *Process) Line() (string, error) {
 	return text, nil
 }
 
+// Lines returns the program's output. The channel is closed when the program has exited.
+func (p *Process) Lines() <-chan string { return p.lines }
+
 // Err returns nil while the program runs. After it has exited, Err returns an error with the end of its log.
 func (p *Process) Err() error {
 	select {

@@ -56,7 +56,6 @@ func compilerTime(pid int) (time.Duration, error) {
 	return sum, nil
 }
 
-
 // Suspend stops a process until resume is called. Its connections stay open.
 func Suspend(pid int) (resume func() error, err error) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {

@@ -26,6 +26,5 @@ func Suspend(int) (resume func() error, err error) {
 	return nil, errors.New("suspend a process: Linux is needed")
 }
 
-
 // DropPageCache does nothing: the benchmarks measure on Linux only.
 func DropPageCache(string) error { return nil }

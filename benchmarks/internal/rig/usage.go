@@ -32,17 +32,40 @@ func Used(pid int) (u Usage, err error) {
 	return u, err
 }
 
+// A Meter measures an engine and its broker, by their process ids.
+type Meter struct {
+	Engine, Broker int
+
+	before [2]Usage
+}
+
+// Start begins a measurement.
+func (m *Meter) Start() (err error) {
+	if m.before[0], err = Used(m.Engine); err == nil {
+		m.before[1], err = Used(m.Broker)
+	}
+	return err
+}
+
+// Stop returns the usage of both processes, with the CPU times since Start.
+func (m *Meter) Stop() (engine, broker Usage, err error) {
+	if engine, err = Used(m.Engine); err == nil {
+		broker, err = Used(m.Broker)
+	}
+	return engine.since(m.before[0]), broker.since(m.before[1]), err
+}
+
+func (u Usage) since(before Usage) Usage {
+	u.CPU, u.Compilers = u.CPU-before.CPU, u.Compilers-before.Compilers
+	return u
+}
+
 // ResetPeak sets a process's peak resident memory to its current resident memory.
 func ResetPeak(pid int) error {
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0); err != nil {
 		return fmt.Errorf("reset the peak memory: %w", err)
 	}
 	return nil
-}
-
-// PerRecord converts a CPU time to microseconds per record.
-func PerRecord(d time.Duration, records int) float64 {
-	return float64(d.Microseconds()) / float64(records)
 }
 
 // ProportionalMemory returns a process's proportional set size in bytes: a shared page is divided among the processes

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+// Package jobs has the ordinary jobs as Millrace programs.
+package jobs
 
 import (
 	"fmt"

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"math"
 	"time"
+
+	"github.com/millrace/millrace/benchmarks/internal/rig"
 )
 
 // A job is a stream-processing program that the sides implement, and its input.
@@ -49,7 +51,8 @@ const (
 	jobTumbling = "tumbling-1s"
 )
 
-func jobs() []job {
+// catalog returns all jobs.
+func catalog() []job {
 	ordinary := func(name, title string, n naive) job {
 		return job{name: name, title: title, naive: n, customers: 10_000, flows: true, backlogs: []backlog{{loadBacklog, 50, 20_000}}}
 	}
@@ -57,7 +60,7 @@ func jobs() []job {
 	bySecond := func(name, title string, size int64) job {
 		return job{
 			name: name, title: title, naive: windows(size, 1000), customers: 100, warmUp: hour,
-			backlogs: []backlog{{loadBacklog, 200, 500}, {loadDense, 200, 5000}}, without: []string{flink, streams, byHand},
+			backlogs: []backlog{{loadBacklog, 200, 500}, {loadDense, 200, 5000}}, without: []string{rig.Flink, rig.Streams, rig.ByHand},
 		}
 	}
 	return []job{
@@ -67,7 +70,7 @@ func jobs() []job {
 		ordinary("sessions", "Sessions", sessions),
 		{
 			name: "hopping-10s", title: "Windows of an hour by 10 s", naive: windows(3_600_000, 10_000), customers: 100, warmUp: hour,
-			backlogs: []backlog{{loadBacklog, 2000, 100}}, without: []string{streams, byHand},
+			backlogs: []backlog{{loadBacklog, 2000, 100}}, without: []string{rig.Streams, rig.ByHand},
 		},
 		bySecond(jobHopping, "Windows of an hour by 1 s", 3_600_000),
 		bySecond(jobTumbling, "Tumbling windows of 1 s", 1000),
@@ -96,8 +99,8 @@ type phase struct {
 	load     string // "" for a warm-up, which is not measured
 	from, to int64  // event time
 	records  int
-	rate     int // records per second of a flow; 0 for a backlog
-	settle int64 // the length of a flow's unmeasured start
+	rate     int   // records per second of a flow; 0 for a backlog
+	settle   int64 // the length of a flow's unmeasured start
 }
 
 func (p phase) name() string { return cmp.Or(p.load, "warm-up") }
@@ -150,14 +153,14 @@ func plan(j job, engine string, s selection, start time.Time) []run {
 	switch {
 	case j.warmUp != backlog{}:
 		first.addBacklog(at, j.warmUp, min(1, s.scale))
-	case engine == flink || engine == streams:
+	case engine == rig.Flink || engine == rig.Streams:
 		first.addBacklog(at, backlog{seconds: 20, rate: 20_000}, max(0.2, s.scale))
 	default: // only shows that the program has started
 		first.addBacklog(at, backlog{seconds: 20, rate: 1000}, 1)
 	}
 	var second run
 	live := &first
-	if engine == streams {
+	if engine == rig.Streams {
 		first.grace, second.grace, live = longGrace, defaultGrace, &second
 		second.phases = []phase{{from: at, to: at + settling, records: settling, rate: 1000}} // a backlog would be out of order
 	}
@@ -166,7 +169,7 @@ func plan(j job, engine string, s selection, start time.Time) []run {
 			live.addFlow(at, f, s.scale)
 		}
 	}
-	if s.backlog && engine != byHand {
+	if s.backlog && engine != rig.ByHand {
 		for _, b := range j.backlogs {
 			first.addBacklog(at, b, s.scale)
 		}
