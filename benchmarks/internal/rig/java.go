@@ -37,13 +37,17 @@ func FlinkCommand(ctx context.Context, dir, class string) ([]string, error) {
 	return javaCommand(ctx, dir, filepath.Join(jars, "*"), "flink", class)
 }
 
-// javaCommand compiles a class in a subdirectory of benchmarks/peers. The JVM uses G1 and chooses its own heap size.
+// javaCommand compiles a subdirectory of benchmarks/peers. The JVM uses G1 and chooses its own heap size.
 func javaCommand(ctx context.Context, dir, jars, source, class string) ([]string, error) {
 	source, classes := filepath.Join("benchmarks", "peers", source), filepath.Join(dir, class)
-	javac := exec.CommandContext(ctx, "javac", "-J-XX:TieredStopAtLevel=1", "--release", "25", "-nowarn", "-cp", jars,
-		"-sourcepath", source, "-d", classes, filepath.Join(source, class+".java"))
+	files, err := filepath.Glob(filepath.Join(source, "*.java"))
+	if err != nil {
+		return nil, err
+	}
+	javac := exec.CommandContext(ctx, "javac", "-J-XX:TieredStopAtLevel=1", "--release", "25", "-nowarn", "-cp", jars, "-d", classes)
+	javac.Args = append(javac.Args, files...)
 	if text, err := javac.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("compile %s.java, which needs JDK 25: %w\n%s", class, err, text)
+		return nil, fmt.Errorf("compile %s, which needs JDK 25: %w\n%s", source, err, text)
 	}
 	logging := filepath.Join(dir, "log4j2.yaml")
 	if err := kafkanode.WriteLogging(logging); err != nil {
