@@ -97,6 +97,16 @@ func (g Reversible[V, A]) Merge(f func(a, b A) A) Full[V, A] {
 	return Full[V, A]{g.adder, &merger[A]{f, g.clone}, g.remover}
 }
 
+// InAnyOrder declares that the aggregate is exactly the same for every order of the values and every way to merge them.
+// That holds for counts, minima, maxima and sums of integers. It does not hold for a sum of floats, which rounds, or for
+// the first or last value.
+//
+// With this declaration, windows that emit on close do less work for the same results: they aggregate records before
+// their repartition topic, and overlapping windows share the aggregates of their common time.
+func (g Mergeable[V, A]) InAnyOrder() Mergeable[V, A] {
+	return Mergeable[V, A]{Aggregator[V, A]{new(*g.adder)}.inAnyOrder().adder, g.merger}
+}
+
 // An Option is an option of an aggregator whose aggregates have the type A.
 type Option[A any] interface {
 	cloner() (clone, share func(A) A)

@@ -21,5 +21,5 @@ func foreach(s *flow.Stream, do func(flow.Record)) {
 			return nil
 		}
 	})
-	out.Node.Use.TakesHeaders = true
+	out.Node.Use.TakesHeaders, out.Node.SideEffects = true, true
 }

@@ -229,3 +229,15 @@ func (m *memory) spaceFor(known *topics.Set) *order.Space {
 	chunk := uint(min(max(share/2/queues, minChunk), maxChunk))
 	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: m.dir.Path}
 }
+
+// combineBytes returns the memory for one sink that combines records, in one task. Such sinks replace most of the
+// records that would be buffered to restore event-time order, so together they get as much memory as those.
+func (m *memory) combineBytes(known *topics.Set) int64 {
+	sinks := int64(0)
+	for _, h := range m.plan.Hops {
+		if h.Combined != nil {
+			sinks += int64(known.Tasks[h.Writers[0].Sub].Partitions)
+		}
+	}
+	return m.queueShare() / 4 / max(sinks, 1)
+}

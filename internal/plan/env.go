@@ -42,6 +42,9 @@ type Env interface {
 	Partitions(sink *Node) int32
 	// OutputAt is Output to one partition, for a sink with Partitioned set.
 	OutputAt(sink *Node, partition int32) Output
+	// Combine returns the aggregation for which the sink of a repartition topic may combine records, or nil if the sink
+	// must write each record. If it may combine, the task calls flush before each commit.
+	Combine(sink *Node, flush func() error) (*Node, Combining)
 	// Tombstones returns the edge from a source to the entry function that target.Delete builds.
 	Tombstones(source, target *Node) any
 	// Current describes the input record that is being processed.

@@ -89,6 +89,9 @@ func (g *Graph) AddStore(s *Store) *Store {
 	return s
 }
 
+// HasStore reports whether the graph has a store with the given name.
+func (g *Graph) HasStore(name string) bool { return g.stores[name] != nil }
+
 // FreeName returns name, with a number appended if a store or a repartition topic already uses it.
 func (g *Graph) FreeName(name string) string { return g.freeName(name, nil) }
 

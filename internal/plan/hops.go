@@ -19,6 +19,8 @@ type Hop struct {
 	// Loops is true if the reader's sub-topology feeds a writer's sub-topology, or is one itself. See [Sub.StageOf].
 	Loops  bool
 	Direct bool // see [Node.Direct]
+	// Combined is the aggregation for which the writer may combine records; nil: it must write each. See [Partials].
+	Combined *Node
 }
 
 // A Writer is a sink together with one stage of its input. Only the records of one Writer are written in order.
@@ -36,6 +38,7 @@ type ordering struct {
 	stages    stages
 	rules     map[*Node]TimeRule
 	timers    map[*Sub][]*Node
+	awaiting  map[*Sub][]*Node // see findAwaiting
 }
 
 // Hop returns the Hop of a topic, or nil if the topic is not ordered.
@@ -49,16 +52,6 @@ func (s *Sub) WritesDirect() bool { return s.writes(func(h *Hop) bool { return h
 
 func (s *Sub) writes(match func(*Hop) bool) bool {
 	return slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Kind == Sink && s.Hop(n.Topic) != nil && match(s.Hop(n.Topic)) })
-}
-
-// IsAwaited reports whether any watermark depends on the commits of s.
-func (s *Sub) IsAwaited() bool {
-	for _, rule := range s.order.rules {
-		if slices.ContainsFunc(rule.Origins, func(n *Node) bool { return slices.Contains(s.Sources, n) }) {
-			return true
-		}
-	}
-	return s.WritesHops()
 }
 
 // HopTimers returns the Timers of the hops that s writes.
@@ -124,6 +117,8 @@ func (g *Graph) findOrder(p *Plan, f flows, root func(*Node) *Node, precedence m
 	}
 	p.Hops = o.causesFirst(p.Hops)
 	o.findTimeRules(p, f)
+	o.findAwaiting(p, f, subs)
+	o.findCombined(p, f, subs)
 }
 
 // causesFirst sorts hops so that each comes after the hops that its Causes read.

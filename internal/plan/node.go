@@ -80,6 +80,8 @@ type Node struct {
 	// Strewn is true if an operator keeps rows under keys that have changed since the records were last partitioned.
 	// The rows of one key may then be spread over several partitions.
 	Strewn bool
+	// SideEffects is true if an operator exists to act on the outside world, which sees a record before its commit.
+	SideEffects bool
 	// OwnState is true if an operator may keep state or timers outside of stores.
 	OwnState bool
 	// IgnoresOrder is true if the rows in an operator's stores do not depend on the order or the times of its records.
@@ -112,6 +114,11 @@ type Node struct {
 	// UsesWatermark is true if an operator closes windows or stops waiting by event time. A positive DelayMs implies
 	// it.
 	UsesWatermark bool
+	// NextClose is set for an operator whose records have no visible effect until a window closes. It returns the first
+	// watermark after the given one at which a window may close.
+	NextClose func(watermark int64) int64
+	// Partials is set for an aggregation that can merge partial aggregates. Its first store names it.
+	Partials *Partials
 	// ClosedBy is the downstream operator that emits this operator's windows when they close; nil: there is none.
 	ClosedBy *Node
 	// UsesStreamTime is true if an operator may read the stream time of its task.

@@ -51,7 +51,7 @@ var totals = agg.Of(
 	func(t orders.Totals, o orders.Order) orders.Totals {
 		return merge(t, orders.Totals{Orders: 1, Cents: o.Cents, Largest: o.Cents})
 	},
-).Merge(merge)
+).Merge(merge).InAnyOrder()
 
 func merge(a, b orders.Totals) orders.Totals {
 	return orders.Totals{Orders: a.Orders + b.Orders, Cents: a.Cents + b.Cents, Largest: max(a.Largest, b.Largest)}

@@ -29,7 +29,7 @@ func (s Stream) Sink(topic string, internal bool, keys, values serdecore.Untyped
 		if n.ByHome {
 			return output(env, n, keys, values, nil, chosen(env, n, partitionByInnerKey(s.Keys))), nil
 		}
-		return output(env, n, keys, values, env.Output(n), nil), nil
+		return withoutSchemaHeaders(n, combining(newSink(env, n, keys, values, env.Output(n), nil))), nil
 	}
 	return plan.GraphOf(s.T).Add(n, s.Node)
 }
@@ -130,8 +130,11 @@ type sink struct {
 // output returns an entry that encodes records and sends them to out, or to the output that to returns if to is not
 // nil.
 func output(env plan.Env, n *plan.Node, keys, values serdecore.Untyped, out plan.Output, to func(Record) (plan.Output, error)) Entry {
-	s := &sink{env, n, PlaceOf(env, n), NewEncoder(keys, "key"), NewEncoder(values, "value"), out, to}
-	return withoutSchemaHeaders(n, s.write)
+	return withoutSchemaHeaders(n, newSink(env, n, keys, values, out, to).write)
+}
+
+func newSink(env plan.Env, n *plan.Node, keys, values serdecore.Untyped, out plan.Output, to func(Record) (plan.Output, error)) *sink {
+	return &sink{env, n, PlaceOf(env, n), NewEncoder(keys, "key"), NewEncoder(values, "value"), out, to}
 }
 
 func (s *sink) write(r Record) error {
@@ -152,6 +155,9 @@ func (s *sink) write(r Record) error {
 		if out, err = s.to(r); err != nil {
 			return s.failed(err)
 		}
+	}
+	if s.node.Internal {
+		r.Headers = escaped(r.Headers)
 	}
 	if err = out(key, value, r.Timestamp, r.Headers); err != nil && errors.Is(err, plan.ErrTooLarge) {
 		return s.failed(err)

@@ -61,6 +61,9 @@ func Source(t *processor.Topology, in Reading) Stream {
 			next:  withoutSchemaHeaders(n, Fan(env, n, in.Types, outs)),
 			keeps: keeps, keyPointers: keyPointers, valuePointers: valuePointers,
 		}
+		if in.Internal {
+			s.partials = newPartialReader(plan.GraphOf(t), n, outs)
+		}
 		s.planCopies()
 		s.decoded, s.taken = s.newDecodeBuffers(), s.newDecodeBuffers()
 		if !s.hasNullKey {
@@ -94,6 +97,7 @@ type source struct {
 
 	nullKey    error // the error for a null key that K cannot represent; if nil, the record is dropped
 	tombstones tombstones
+	partials   *partialReader // nil unless the topic is a repartition topic
 
 	plainKeys    bool // keys are raw bytes; short ones are copied into shortKeys
 	shortKeys    rawbytes.Block
@@ -113,6 +117,7 @@ type source struct {
 	record   Record
 	null     string // the drop reason if the record has a null that its type cannot represent
 	unwanted bool
+	marked   bool // the record is a partial aggregate, or has headers that escaped has changed
 	deletes  bool // the record is a tombstone that goes to tables, or is an error
 }
 
@@ -134,7 +139,10 @@ func (s *source) newDecodeBuffers() decodeBuffers {
 }
 
 func (s *source) decode(r *plan.Raw, before plan.PartitionTime) (_ int64, err error) {
-	s.null, s.unwanted = "", false
+	s.null, s.unwanted, s.marked = "", false, s.isMarked(r)
+	if s.marked && len(r.Headers[len(r.Headers)-1].Value) > 0 {
+		return r.Timestamp, s.decodePartial(r)
+	}
 	nullValue := r.Value == nil && !s.hasNullValue
 	s.deletes = nullValue && r.Key != nil && s.tombstones.matter()
 	switch {
@@ -178,10 +186,15 @@ func (s *source) run() error {
 		s.env.Drop(s.node, s.null)
 		return nil
 	}
-	raw := s.env.Current().Raw
+	r, raw := s.record, s.env.Current().Raw
+	if r.Old != nil {
+		return s.partials.next(r)
+	}
 	plan.OwnHeaders(raw, s.keepsHeaders)
-	r := s.record
-	if r.Headers = raw.Headers; s.deletes { // tracing may have changed the headers since decode
+	if r.Headers = raw.Headers; s.marked { // tracing may have changed the headers since decode
+		r.Headers = unescaped(r.Headers)
+	}
+	if s.deletes {
 		return s.tombstones.next(r)
 	}
 	return s.next(r)
@@ -189,7 +202,7 @@ func (s *source) run() error {
 
 // take is decode and run in one.
 func (s *source) take(r *plan.Raw, partitionTime, streamTime *int64) (_ bool, err error) {
-	if r.Key == nil && !s.hasNullKey || r.Value == nil && !s.hasNullValue {
+	if r.Key == nil && !s.hasNullKey || r.Value == nil && !s.hasNullValue || s.isMarked(r) {
 		return false, nil
 	}
 	to := &s.taken

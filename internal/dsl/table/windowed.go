@@ -76,6 +76,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 		out.Node.Use = updater.use(untypedKeys, o.Emit)
 	}
 	out.Node.UsesWatermark, out.Node.Untimely = true, o.Emit == window.OnCommit
+	allowShortcuts(out.Node, spec, updater, results, o.Emit, late != nil)
 	length := spec.LengthMs()
 	if spec.IsCalendar() {
 		length += longestClockChange
@@ -209,11 +210,13 @@ func (t *timeAggregation[K, A]) take(r *flow.Record, closed int64) error {
 		start, end := t.calendar.bounds(r.Timestamp)
 		first, last, length = start, start, end-start
 	}
-	if t.late != nil && last+length <= closed {
+	if t.late != nil && last+length <= closed && !isPartial(r) {
 		return t.late(*r)
 	}
 	if first+length <= closed { // the record counts once, however many windows it misses
-		t.env.DropLate(t.node, closed-first-length+1)
+		for range recordsIn(r) {
+			t.env.DropLate(t.node, closed-first-length+1)
+		}
 		first += (closed-first-length)/t.advance*t.advance + t.advance
 	}
 	if t.sliced && first <= last {
@@ -244,7 +247,7 @@ func (t *timeAggregation[K, A]) update(r *flow.Record, first, start, end int64) 
 			return err
 		}
 	}
-	now := t.updater.apply(t.updater.untyped.updateFunc(c.Lent()), old, r.Value)
+	now := t.updater.apply(t.updater.untyped.updateFor(r, c.Lent()), old, r.Value)
 	if now.OK {
 		t.store.Set(c, now.Value, ts)
 	} else {

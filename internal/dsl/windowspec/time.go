@@ -100,6 +100,31 @@ func (s Time) Starts(timestamp int64) (first, last int64) {
 	return first, timestamp / advance * advance
 }
 
+// Slice returns the times from start to before end that are in the same windows as timestamp. The windows must not be
+// sliding ones, and timestamp must not be negative.
+func (s Time) Slice(timestamp int64) (start, end int64) {
+	if s.IsCalendar() {
+		return s.calendar.bounds(timestamp)
+	}
+	size, advance := s.SizeMs(), s.AdvanceMs()
+	first, last := s.Starts(timestamp)
+	if start = last; first > 0 { // the window before the first has ended
+		start = max(last, first+size-advance)
+	}
+	return start, min(last+advance, first+size)
+}
+
+// NextClose returns the first time after watermark at which a window closes. The windows must not be sliding ones.
+func (s Time) NextClose(watermark int64) int64 {
+	open := max(watermark-s.GraceMs(), 0)
+	if s.IsCalendar() {
+		_, end := s.calendar.bounds(open)
+		return end + s.GraceMs()
+	}
+	first, _ := s.Starts(open)
+	return first + s.SizeMs() + s.GraceMs()
+}
+
 // Bounds implements window.TimeSpec.Bounds.
 func (s Time) Bounds(timestamp int64) (start, end int64) {
 	if s.IsCalendar() {

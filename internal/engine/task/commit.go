@@ -39,6 +39,11 @@ func (t *Task) Seal() (*Sealed, error) {
 	if err := t.queues.settle(); err != nil {
 		return nil, err
 	}
+	for _, s := range t.combining {
+		if err := s.flush(); err != nil {
+			return nil, fmt.Errorf("task %s: commit: %w", t.id, err)
+		}
+	}
 	t.sealing = false
 	if t.queues != nil {
 		t.queues.quota.end(t.path.count)

@@ -62,6 +62,8 @@ type Config struct {
 	// Space holds the records that wait in ordered inputs. Nil: the owner itself delivers the records of repartition
 	// topics in the right order.
 	Space *order.Space
+	// CombineBytes is the memory for each sink that combines records. If it is 0, sinks write each record.
+	CombineBytes int64
 	// Instant is set by an owner that orders records itself. Its tasks share the value, and the owner updates it for
 	// each record of an ordered topic. The wall-clock time of such an owner is simulated.
 	Instant *plan.Instant

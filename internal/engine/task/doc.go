@@ -65,6 +65,7 @@
 //	orderingQueues  ordering_queues.go  the order downstream of concurrent operators; calls.go schedules their calls
 //
 //	sinks           sinks.go            the outputs of sinks
+//	combiningSink   combining.go        a sink that aggregates records before their repartition topic
 //	errorPolicy     policy.go           failures: retries, skips and dead letters
 //	DropCounts      drops.go            counts of dropped records
 package task

@@ -53,9 +53,10 @@ type Task struct {
 	sealing bool            // between BeginSeal and Seal
 
 	// Results and failures.
-	outputs topicOutputs
-	sinks   sinks
-	policy  errorPolicy
+	outputs   topicOutputs
+	sinks     sinks
+	combining []*combiningSink
+	policy    errorPolicy
 
 	// Statistics. The lists do not change after New.
 	drops      DropCounts

@@ -19,8 +19,9 @@ import (
 // A site is a cluster in memory with instances of one application, within a synctest bubble.
 type site struct {
 	*kafkaiotest.Cluster
-	t    *testing.T
-	apps []*engine.App
+	t        *testing.T
+	apps     []*engine.App
+	policies plan.Policies // of the instances that start from here on
 }
 
 func newSite(t *testing.T, partitions int32, inputs ...string) *site {
@@ -40,7 +41,7 @@ func (s *site) start(topology *processor.Topology) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	app, err := engine.Start(context.Background(), p, engine.Config{Connect: s.Connect, Workers: 2, Log: quiet})
+	app, err := engine.Start(context.Background(), p, engine.Config{Connect: s.Connect, Workers: 2, Log: quiet, Policies: s.policies})
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -110,6 +110,9 @@ const (
 	own           operator = "own"
 	backdated     operator = "backdated"
 	expiring      operator = "expiring"
+
+	tumblingTallies operator = "tumbling-tallies"
+	hoppingTallies  operator = "hopping-tallies"
 )
 
 // The functions of the program.

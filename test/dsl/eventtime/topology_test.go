@@ -141,6 +141,8 @@ func (b builder) newStream(s *step) stream {
 	case byHand:
 		in.To(topic.Of[string, string](s.name), kstream.PartitionBy(func(_, text string, n int32) int32 { return partitionOf(text, n) }))
 		return kstream.From(b.t, topic.Of[string, string](s.name))
+	case tumblingTallies, hoppingTallies:
+		return tallied(s, in)
 	default:
 		return b.waiting(s, in)
 	}

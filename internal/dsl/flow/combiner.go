@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package flow
+
+import (
+	"encoding/binary"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+)
+
+// A combiner stands before the sink of a repartition topic in one task. It aggregates the records of each key and slice
+// of time, and writes the partial aggregates in their place: see [plan.Partials].
+//
+// The results stay the same because the combiner writes everything that it holds before it takes a record at whose time
+// a window closes. All records in a partial aggregate are therefore late for the same windows, and the partial aggregate
+// takes the place of the last of them in event-time order.
+type combiner struct {
+	*plan.Partials
+	sink      *sink
+	task      plan.Combining
+	watermark plan.Watermark // of the aggregation
+	nextClose func(watermark int64) int64
+	encoder   *Encoder // of the aggregates
+	store     string   // of the aggregation
+
+	index    map[string]int // by partial.id
+	partials []partial      // its spare capacity keeps aggregates for reuse
+	bytes    int64          // their memory
+	// The partial aggregates accept records while the watermark is at least from, and before until.
+	from, until int64
+
+	sliceStart, sliceEnd int64 // of the last record
+	id                   []byte
+	header               [1]processor.Header
+}
+
+// A partial is the aggregate of some records that have the same key and windows.
+type partial struct {
+	id        string // the encoded key, followed by the start of the slice
+	aggregate any
+	records   uint64
+	timestamp int64 // the highest
+}
+
+const (
+	maxCombinedKey = 1 << 10 // in bytes, so that no partial aggregate is too large for its topic
+	sliceBytes     = 8       // at the end of partial.id
+	partialBytes   = 112     // the memory of a partial and of its entry in the index, without id and aggregate
+)
+
+// combining returns the entry of s, with a combiner before it if the plan allows one.
+func combining(s *sink) Entry {
+	c := &combiner{sink: s}
+	n, task := s.env.Combine(s.node, c.flush)
+	if n == nil {
+		return s.write
+	}
+	c.Partials, c.task, c.watermark, c.nextClose = n.Partials, task, s.env.Watermark(n), n.NextClose
+	c.encoder, c.store, c.index = NewEncoder(c.Values, "value"), n.Stores[0].Name, map[string]int{}
+	return c.take
+}
+
+func (c *combiner) take(r Record) error {
+	c.sink.here.Enter()
+	key, err := c.sink.keys.Encode(r.Key)
+	if err != nil || key == nil || len(key) > maxCombinedKey || !c.isTimely(r.Timestamp) {
+		return c.pass(r)
+	}
+	now := c.watermark.With(r.Timestamp)
+	if now < c.from || now >= c.until || c.bytes >= c.task.Bytes() {
+		if err := c.flush(); err != nil {
+			return err
+		}
+		c.until = c.nextClose(now)
+	}
+	if c.from = now; !c.add(key, &r) {
+		return c.pass(r)
+	}
+	c.task.Mark()
+	return nil
+}
+
+// isTimely reports whether the combiner can tell for which windows the current record is late.
+func (c *combiner) isTimely(timestamp int64) bool {
+	at := c.watermark.At
+	return at.Time != plan.NoTime && !at.Ahead && timestamp >= 0 && timestamp <= plan.LastTime
+}
+
+// pass writes a record as it is, after the records that came before it.
+func (c *combiner) pass(r Record) error {
+	if err := c.flush(); err != nil {
+		return err
+	}
+	return c.sink.write(r)
+}
+
+// add adds a record to its partial aggregate. It reports false if the aggregator panics. The record must then reach the
+// aggregation, so that the error policy of that operator handles it.
+func (c *combiner) add(key []byte, r *Record) (added bool) {
+	defer func() { added = recover() == nil }()
+	if r.Timestamp < c.sliceStart || r.Timestamp >= c.sliceEnd {
+		c.sliceStart, c.sliceEnd = c.Slice(r.Timestamp)
+	}
+	c.id = binary.BigEndian.AppendUint64(append(c.id[:0], key...), uint64(c.sliceStart))
+	if i, ok := c.index[string(c.id)]; ok {
+		p := &c.partials[i]
+		c.Add(p.aggregate, p.aggregate, r.Value)
+		p.records, p.timestamp = p.records+1, max(p.timestamp, r.Timestamp)
+		return true
+	}
+	p := partial{id: string(c.id), aggregate: c.spareAggregate(), records: 1, timestamp: r.Timestamp}
+	c.Add(p.aggregate, nil, r.Value)
+	c.index[p.id], c.partials = len(c.partials), append(c.partials, p)
+	c.bytes += partialBytes + int64(len(p.id)) + int64(c.Values.Type.Reflect().Size())
+	return true
+}
+
+// spareAggregate returns memory for the aggregate of the next partial.
+func (c *combiner) spareAggregate() any {
+	if spare := c.partials[len(c.partials):cap(c.partials)]; len(spare) > 0 && spare[0].aggregate != nil {
+		return spare[0].aggregate
+	}
+	return c.Values.Type.New()
+}
+
+// flush writes all partial aggregates.
+func (c *combiner) flush() error {
+	if len(c.partials) == 0 {
+		return nil
+	}
+	err := c.task.AtMark(c.writePartials)
+	clear(c.index)
+	c.partials, c.bytes = c.partials[:0], 0
+	return err
+}
+
+// writePartials bypasses the error policy: a partial aggregate has no single input record that could be skipped.
+func (c *combiner) writePartials() error {
+	for i := range c.partials {
+		p := &c.partials[i]
+		value, err := c.encoder.Encode(p.aggregate)
+		if err != nil {
+			return err
+		}
+		c.id = append(c.id[:0], p.id[:len(p.id)-sliceBytes]...)
+		c.header[0] = processor.Header{Key: partialHeader, Value: appendPartialHeader(c.header[0].Value[:0], p.records, c.store)}
+		if err := c.sink.out(c.id, value, p.timestamp, c.header[:]); err != nil {
+			return err
+		}
+	}
+	return nil
+}

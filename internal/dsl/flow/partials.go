@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package flow
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/processor"
+)
+
+// This file has the format of a partial aggregate in a repartition topic, and the part of a source that reads one. The
+// format is specified in docs/reference/repartition.md, and combiner.go writes it.
+
+// partialHeader is the name of the last header of a partial aggregate.
+const partialHeader = "mr.p"
+
+// maxPartialRecords is far more records than a task processes between two commits.
+const maxPartialRecords = 1<<31 - 1
+
+// A Partial is in the field Old of a [Record] whose Value is not one value, but the aggregate of several. Only an
+// operator that has [plan.Partials] receives such a record.
+type Partial struct{ Records int }
+
+func appendPartialHeader(dst []byte, records uint64, store string) []byte {
+	return append(binary.AppendUvarint(dst, records), store...)
+}
+
+func parsePartialHeader(b []byte) (records int, store []byte, err error) {
+	n, size := binary.Uvarint(b)
+	if size <= 0 || n == 0 || n > maxPartialRecords {
+		return 0, nil, errors.New("the header " + partialHeader + " of a partial aggregate is corrupt")
+	}
+	return int(n), b[size:], nil
+}
+
+func endsWithPartialHeader(headers []processor.Header) bool {
+	return len(headers) > 0 && headers[len(headers)-1].Key == partialHeader
+}
+
+// escaped returns the headers to write to a repartition topic for an ordinary record. If the program's last header has
+// the name partialHeader, an empty header of that name follows it, which the source removes.
+func escaped(headers []processor.Header) []processor.Header {
+	if !endsWithPartialHeader(headers) {
+		return headers
+	}
+	return append(slices.Clip(headers), processor.Header{Key: partialHeader})
+}
+
+// unescaped removes the header that escaped has added. Tracing may have appended another one since.
+func unescaped(headers []processor.Header) []processor.Header {
+	for i, h := range slices.Backward(headers) {
+		if h.Key == partialHeader {
+			return slices.Concat(headers[:i], headers[i+1:])
+		}
+	}
+	return headers
+}
+
+// isMarked reports whether r is a partial aggregate, or has escaped headers.
+func (s *source) isMarked(r *plan.Raw) bool {
+	return s.partials != nil && endsWithPartialHeader(r.Headers)
+}
+
+// A partialReader passes the partial aggregates of a repartition topic to their aggregation, in one task.
+type partialReader struct {
+	graph   *plan.Graph
+	targets map[string]*partialTarget // by store
+	partial Partial
+	next    Entry // for the partial aggregate that was decoded last
+}
+
+// A partialTarget is an aggregation that reads the topic.
+type partialTarget struct {
+	*plan.Partials
+	entry     Entry
+	aggregate any
+}
+
+func newPartialReader(g *plan.Graph, source *plan.Node, outs []any) *partialReader {
+	p := &partialReader{graph: g, targets: map[string]*partialTarget{}}
+	for i, n := range source.Children {
+		if entry, direct := outs[i].(Entry); direct && n.Partials != nil { // a [plan.Delayed] edge holds only values
+			p.targets[n.Stores[0].Name] = &partialTarget{n.Partials, entry, n.Partials.Values.Type.New()}
+		}
+	}
+	return p
+}
+
+// decodePartial is [source.decode] for a partial aggregate. An earlier version of the program may have written it.
+func (s *source) decodePartial(r *plan.Raw) error {
+	p := s.partials
+	records, store, err := parsePartialHeader(r.Headers[len(r.Headers)-1].Value)
+	if err != nil {
+		return err
+	}
+	to := p.targets[string(store)]
+	if to == nil && p.graph.HasStore(string(store)) {
+		return fmt.Errorf("the record is a partial aggregate for store %q, whose aggregation can no longer merge it: "+
+			"run the previous version of the program until its input is stopped and its lag is zero, then deploy this one", store)
+	}
+	if to == nil {
+		s.null = "partial aggregate for a store that was removed"
+		return nil
+	}
+	if err := s.key(&s.decoded, r.Key); err != nil {
+		return err
+	}
+	if err := to.Values.Decode(to.aggregate, r.Value); err != nil {
+		return s.undecodable("partial aggregate", err)
+	}
+	p.partial.Records, p.next = records, to.entry
+	s.record = Record{Key: s.decoded.key, Value: to.aggregate, Old: &p.partial, Timestamp: r.Timestamp}
+	return nil
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/pointers"
+	"github.com/millrace/millrace/window"
+)
+
+// maxPartialBytes bounds the aggregates that are combined. A larger one could cost more than the records that it replaces.
+const maxPartialBytes = 256
+
+// allowShortcuts tells the plan which work upstream of n, an aggregation over time windows, can be saved: commits while
+// no window closes, and records that can be combined. hasLate is true if late records go to a stream of their own.
+func allowShortcuts(n *plan.Node, spec windowspec.Time, updater Updater, results serdecore.Untyped, emit window.EmitMode, hasLate bool) {
+	if spec.IsSliding() {
+		return
+	}
+	if updater.Merge != nil && pointers.None(updater.Result.Reflect()) && results.Link() == nil {
+		n.Partials = &plan.Partials{Values: results, Add: updater.Next}
+	}
+	if emit != window.OnClose || hasLate {
+		return
+	}
+	if n.NextClose = spec.NextClose; n.Partials != nil && updater.Result.Reflect().Size() <= maxPartialBytes {
+		n.Partials.Slice = spec.Slice
+	}
+}
+
+// recordsIn returns the number of input records that r stands for.
+func recordsIn(r *flow.Record) int {
+	if p, ok := r.Old.(*flow.Partial); ok {
+		return p.Records
+	}
+	return 1
+}
+
+// isPartial reports whether the value of r is a partial aggregate.
+func isPartial(r *flow.Record) bool {
+	_, ok := r.Old.(*flow.Partial)
+	return ok
+}
+
+// updateFor returns the function that adds r to a result. lent says that others may hold that result.
+func (s *Updater) updateFor(r *flow.Record, lent bool) UpdateFunc {
+	if isPartial(r) {
+		return s.Merge
+	}
+	return s.updateFunc(lent)
+}
