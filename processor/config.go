@@ -27,7 +27,8 @@ type Config struct {
 	// with an error that names the cause. Default: [ExactlyOnce].
 	Guarantee Guarantee
 	// CommitInterval is the time between commits (commit.interval.ms). It bounds the work that is repeated after a
-	// crash, and how long cached updates wait. Default: 100 ms, or 30 s with [AtLeastOnce].
+	// crash, and how long cached updates wait. Queries that wait for a commit can cause an earlier one. Default:
+	// 100 ms, sooner after a quiet period, and 1 s while nobody can see the effect; 30 s with [AtLeastOnce].
 	CommitInterval time.Duration
 	// Workers is the number of goroutines that run tasks (num.stream.threads). Default: GOMAXPROCS; under a light
 	// load the tasks of each sub-topology then share one worker, which saves requests and transactions.

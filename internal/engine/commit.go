@@ -36,7 +36,7 @@ func (c *commit) has(t *assignedTask) bool {
 	return c != nil && slices.ContainsFunc(c.parts, func(p commitPart) bool { return p.task == t })
 }
 
-// commitIfDue commits all tasks if the commit interval is over or too much state is uncommitted. Otherwise it commits
+// commitIfDue commits all tasks if their commit is due or too much state is uncommitted. Otherwise it commits only
 // the tasks that queries or watermarks wait for. idle reports that the worker has nothing else to do.
 func (w *worker) commitIfDue(now time.Time, idle bool) {
 	w.commitCalling()
@@ -47,12 +47,7 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 	if !w.flushBy.IsZero() {
 		w.flushOld(now)
 	}
-	early := false
-	if idle {
-		at, ok := w.idleCommitAt()
-		early = ok && !now.Before(at)
-	}
-	if now.Sub(w.lastCommit) < w.app.cfg.CommitInterval && w.dirty < w.openBytes() && !w.shouldCommitEarly() && !early {
+	if now.Before(w.commitDue(now, idle)) && w.dirty < w.openBytes() && !w.shouldCommitEarly() {
 		if len(demanded) > 0 {
 			if w.startCommit(demanded); w.inFlight != nil && (len(w.demands) > 0 || w.isWatched(now)) {
 				w.app.stats.demandedCommits.Add(1)
@@ -60,7 +55,7 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 		}
 		return
 	}
-	w.lastCommit = now
+	w.pacer.Restart(now)
 	w.flushOld(now)
 	if touched := w.touched(); len(touched) > 0 {
 		w.startCommit(touched)
@@ -98,6 +93,8 @@ func (w *worker) startCommit(tasks []*assignedTask) {
 	w.out.producer.Barrier(func(err error) { c.acked <- err })
 	if w.out.txn != nil {
 		w.out.txn.Cut()
+		w.pacer.Began(c.began)
+		w.visible = false
 	}
 	w.inFlight = c
 	w.committer.commits <- c
@@ -132,6 +129,7 @@ func (w *worker) freeze(c *commit, t *assignedTask) error {
 	}
 	c.parts = append(c.parts, commitPart{t, frozen})
 	t.touched, t.frozenAt = false, c.began
+	t.planVisibility()
 	t.activity.committing.Store(true)
 	if t.pool != nil {
 		t.resumeCalls(c.began)
@@ -156,7 +154,7 @@ func (w *worker) finishCommit(c *commit, err error) {
 		return
 	}
 	now := time.Now()
-	w.committed, w.took = now, [2]time.Duration{now.Sub(c.began), w.took[0]}
+	w.pacer.Ended(now, now.Sub(c.began))
 	w.app.stats.commits.Add(1)
 	w.app.stats.commitTime.Add(int64(now.Sub(c.began)))
 	for _, p := range c.parts {

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -181,20 +180,6 @@ func (w *worker) amend(fn func()) {
 		return
 	}
 	fn()
-}
-
-// idleCommitFactor is how long an idle worker waits before its next commit, as a multiple of a commit's duration. The
-// faster of the last two commits counts, so that one slow disk write has no effect.
-const idleCommitFactor = 4
-
-// idleCommitAt returns when an idle worker commits ahead of the interval, so that consumers see its results sooner. ok
-// is false if that would gain nothing, if calls are in flight, or if operators coalesce updates between commits.
-func (w *worker) idleCommitAt() (at time.Time, ok bool) {
-	if w.out.txn == nil || len(w.coalescing) > 0 || slices.ContainsFunc(w.calling, func(t *assignedTask) bool { return t.task.Busy() }) {
-		return at, false
-	}
-	ok = slices.ContainsFunc(w.active, func(t *assignedTask) bool { return t.touched })
-	return w.committed.Add(idleCommitFactor * min(w.took[0], w.took[1])), ok
 }
 
 // abortWait bounds the time that a failed application spends on aborting its transactions.

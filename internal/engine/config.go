@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/millrace/millrace/internal/engine/commitpacing"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/internal/engine/task"
@@ -41,7 +42,7 @@ type Config struct {
 	ShareWorkers bool
 
 	Guarantee      Guarantee     // Default: ExactlyOnce
-	CommitInterval time.Duration // Default: 100ms; 30s under at-least-once
+	CommitInterval time.Duration // Default: see commitPolicy
 	OpenBytes      int64         // uncommitted state of all stores that triggers a commit. Default: 64 MiB
 	QueueBytes     int64         // unprocessed input of a task (per four inputs) that pauses fetching. Default: 2 MiB
 	// MemoryLimit bounds the total bytes of stores, their backend, queues, and records in flight to and from the
@@ -121,6 +122,8 @@ type Config struct {
 	// its own.
 	Listener func(State)
 	Log      *slog.Logger // Default: slog.Default()
+
+	commits commitpacing.Policy // set by withDefaults
 }
 
 // OnFailure is the reaction to a failure that no policy has handled.
@@ -148,10 +151,9 @@ func (c Config) withDefaults() Config {
 	c.ShareWorkers = c.ShareWorkers || c.Workers == 0
 	setDefault(&c.Workers, runtime.GOMAXPROCS(0))
 	setDefault(&c.Restorers, min(max(2, runtime.GOMAXPROCS(0)), 8))
-	if c.Guarantee == ExactlyOnce {
-		setDefault(&c.CommitInterval, 100*time.Millisecond)
-	}
-	setDefault(&c.CommitInterval, 30*time.Second)
+	c.commits = c.commitPolicy()
+	c.CommitInterval = c.commits.Interval
+	setDefault(&c.Link.TransactionLinger, time.Second) // no consumer sees a batch before its commit anyway
 	setDefault(&c.OpenBytes, 64<<20)
 	setDefault(&c.QueueBytes, 2<<20)
 	setDefault(&c.MemoryLimit, DefaultMemoryLimit)

@@ -37,6 +37,7 @@ func (p *prober) run(ctx context.Context) {
 		select {
 		case now := <-tick.C:
 			p.check(ctx)
+			p.app.parts.age()
 			p.app.dropLog.flush(p.app.log, now)
 			p.flushFailureLogs(now)
 			if now.Sub(measured) >= diskUsageInterval {

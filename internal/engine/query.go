@@ -44,6 +44,27 @@ const wholeTopic = -1
 type partRegistry struct {
 	app  *App
 	byID sync.Map // assign.TaskID to *Part
+	// recency is set to queryMemory by each query, and counts down to 0. That spares queries a look at the clock.
+	recency atomic.Int32
+}
+
+// queryMemory is the number of calls of age for which an instance counts as queried.
+const queryMemory = 10
+
+func (r *partRegistry) noteQuery() {
+	if r.recency.Load() != queryMemory { // a store per query would bounce the cache line between callers
+		r.recency.Store(queryMemory)
+	}
+}
+
+// queried reports whether a store was read recently.
+func (r *partRegistry) queried() bool { return r.recency.Load() > 0 }
+
+// age is called once per second.
+func (r *partRegistry) age() {
+	if n := r.recency.Load(); n > 0 {
+		r.recency.CompareAndSwap(n, n-1)
+	}
 }
 
 // serve opens the stores of a task to queries until Part.end. t is nil for a global table.
@@ -108,6 +129,9 @@ func (p *Part) Ended() bool { return p.ended.Load() }
 
 // View returns the committed contents of one of the stores.
 func (p *Part) View(store string) (statestore.RawView, error) {
+	if p.task != nil {
+		p.app.parts.noteQuery()
+	}
 	for _, s := range p.stores {
 		if r, ok := s.(statestore.Readable); ok && s.Name() == store {
 			return r.Raw(), nil

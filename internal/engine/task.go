@@ -121,6 +121,7 @@ type taskWork struct {
 	reprocessTo map[kafkaio.Partition]int64
 	positions   map[string]taskstore.InputPosition // as of the last commit that began
 	frozenAt    time.Time                          // the last freeze
+	visibleAt   int64                              // see planVisibility
 	dirty       int64                              // bytes of uncommitted state
 	replayed    map[string]bool                    // dead letters replayed in this run
 

@@ -41,7 +41,13 @@ func (o taskOutputs) OutputOf(to task.Destination) plan.Output {
 			return err
 		}
 	}
-	return o.app.output(func() kafkaio.Producer { return o.task.worker().out.producer }, d)
+	// The readers of an ordered repartition topic wait for the commit, not for its records: see planVisibility.
+	visible := o.task.sub.Hop(to.Topic) == nil || !o.app.topics.Load().Internal[to.Topic]
+	return o.app.output(func() kafkaio.Producer {
+		w := o.task.worker()
+		w.visible = w.visible || visible
+		return w.out.producer
+	}, d)
 }
 
 // afterRejection skips a record that a broker has rejected. It runs then on the worker, which counts the record and may

@@ -25,6 +25,9 @@ import (
 const (
 	// Rounds are roundInterval apart, or slowRound once nothing has changed for stalledAfter.
 	roundInterval, slowRound, stalledAfter = 50 * time.Millisecond, 250 * time.Millisecond, 2 * time.Second
+	// steadyRound replaces roundInterval once steadyAfter rounds in a row have found new records. In such a flow the
+	// records themselves show most readers how far their writers are.
+	steadyRound, steadyAfter = 200 * time.Millisecond, 4
 	// idleRound replaces slowRound if no record is waiting.
 	idleRound = time.Second
 	// roundTimeout ends the wait for a topic that matched a pattern and was deleted.
@@ -54,6 +57,7 @@ type watermarker struct {
 	committed map[kafkaio.Partition]kafkaio.Position // as of the last round
 	round     order.Round
 	changed   time.Time
+	growing   int                                // the rounds in a row in which an end offset has changed
 	before    map[kafkaio.Partition]order.Commit // the commits of the previous round
 
 	failed, stalled rateLimit
@@ -73,6 +77,8 @@ func (m *watermarker) run(ctx context.Context) {
 			}
 			wakes := (<-chan struct{})(nil)
 			switch {
+			case m.growing >= steadyAfter:
+				every = steadyRound
 			case time.Since(m.changed) <= stalledAfter:
 			case slices.ContainsFunc(waiting, func(t *assignedTask) bool { return t.waits.Load() }):
 				every = slowRound
@@ -87,6 +93,7 @@ func (m *watermarker) run(ctx context.Context) {
 			}
 		}
 		m.published.Store(nil)
+		m.growing = 0
 	}
 }
 
@@ -217,8 +224,10 @@ func (m *watermarker) read(ctx context.Context) (err error) {
 		c.Offset = max(c.Offset, m.starts[p].Start)
 		r.Commits[p] = c
 	}
-	if !maps.Equal(r.Ends, m.round.Ends) {
-		m.changed = time.Now()
+	if maps.Equal(r.Ends, m.round.Ends) {
+		m.growing = 0
+	} else {
+		m.changed, m.growing = time.Now(), m.growing+1
 	}
 	m.committed, m.before, m.round = committed, m.round.Commits, r
 	return nil

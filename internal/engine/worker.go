@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/commitpacing"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/load"
 )
@@ -50,9 +51,8 @@ type worker struct {
 	active        []*assignedTask // the tasks that may have something to commit
 	moving        []*assignedTask // the tasks that are stopping for a move: see worker_move.go
 	inFlight      *commit         // at most one
-	lastCommit    time.Time
-	committed     time.Time        // when the last commit ended
-	took          [2]time.Duration // the durations of the last two commits, latest first
+	pacer         commitpacing.Pacer
+	visible       bool // somebody can see the uncommitted work: see commit_pacing.go
 	demands       []*commitDemand
 	demandedAt    time.Time // when the next commit on demand may begin; zero: none is needed
 	flushAt       time.Time // the next check for stores to flush
@@ -95,11 +95,11 @@ func (w *worker) schedule(t *assignedTask) {
 }
 
 func (w *worker) run(ctx context.Context) {
-	w.lastCommit = time.Now()
+	w.pacer = commitpacing.New(w.app.cfg.commits, time.Now())
 	timer := time.NewTimer(w.app.cfg.CommitInterval)
 	defer timer.Stop()
 	var began time.Time // the start of the last slice; zero: there was none
-	w.beginBusy(w.lastCommit)
+	w.beginBusy(time.Now())
 	for {
 		w.turns.begin()
 		w.takeMessages()
@@ -159,7 +159,9 @@ func nextSlice(records int, took time.Duration) int {
 func (w *worker) afterRun(t *assignedTask) {
 	t.touch()
 	w.noteDirty(t)
-	t.streamTime.Store(t.task.StreamTime())
+	now := t.task.StreamTime()
+	t.streamTime.Store(now)
+	w.visible = w.visible || now >= t.visibleAt
 	t.task.PublishWatermarks()
 	t.noteDrops()
 }
@@ -310,6 +312,7 @@ func (w *worker) start(t *assignedTask) {
 		t.holdPositions()
 	}
 	t.stores.NotePosition()
+	t.planVisibility()
 	t.started = true
 	t.queued.Store(true)
 	w.serveWhenCaughtUp(t)

@@ -31,15 +31,12 @@ func (w *worker) updateTick(tasks ...*assignedTask) {
 func (w *worker) untilDue(now time.Time) time.Duration {
 	d := w.app.cfg.CommitInterval
 	if w.inFlight == nil {
-		d = w.lastCommit.Add(d).Sub(now)
+		d = w.commitDue(now, true).Sub(now)
 		if !w.demandedAt.IsZero() {
 			d = min(d, w.demandedAt.Sub(now))
 		}
 		if !w.flushBy.IsZero() {
 			d = min(d, w.flushAt.Sub(now))
-		}
-		if at, ok := w.idleCommitAt(); ok {
-			d = min(d, at.Sub(now))
 		}
 	}
 	if w.app.paused.Load() || w.producerFull {

@@ -57,6 +57,7 @@ var layers = []layer{
 	{"state", streams, 1},
 	{"internal/plan", streams, 2},
 	{"internal/engine/assign", streams, 3},
+	{"internal/engine/commitpacing", streams, 3},
 	{"internal/engine/order", streams, 3},
 	{"internal/engine/task", streams, 3},
 	{"internal/engine/kafkaio", streams, 4},

@@ -42,6 +42,9 @@ type Config struct {
 	// Linger is how long a batch may wait for more records, and how long a fetch may be delayed in a steady flow.
 	// [NoLinger] turns both off. Default: 5ms.
 	Linger time.Duration
+	// TransactionLinger is the linger of transactional producers, unless Linger or a client option sets one. It can be
+	// long, because a commit sends all batches. Default: as for other producers.
+	TransactionLinger time.Duration
 
 	// NoAutoCreate stops producers and metadata lookups from asking a broker to create a missing topic. A write to a
 	// missing topic then fails.

@@ -3,6 +3,7 @@
 package kafkaio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -49,14 +50,14 @@ type fetcher struct {
 // newFetcher returns a fetcher, which sends no request until use is called.
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
-	var linger time.Duration
+	var period time.Duration
 	if cfg.Rested != nil {
-		linger = k.send.linger
+		period = cmp.Or(k.send.unlessLingerIsSet(cfg.FetchPeriod), min(k.send.linger, 10*time.Millisecond))
 	}
 	return &fetcher{
 		kafka: k, size: size, onOutOfRange: cfg.Gone, rested: cfg.Rested, room: cfg.Room, decoder: decoder{piece: cfg.Piece}, gate: newGate(), ended: ctx, cancel: cancel,
 		ready: make(chan struct{}, 1), inUse: make(chan struct{}),
-		state: fetchstate.NewSet(cfg.FetchMemory), pacer: fetchpacing.New(linger), conns: map[fetchstate.Conn]chan struct{}{},
+		state: fetchstate.NewSet(cfg.FetchMemory), pacer: fetchpacing.New(period), conns: map[fetchstate.Conn]chan struct{}{},
 	}
 }
 

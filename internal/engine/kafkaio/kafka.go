@@ -115,7 +115,7 @@ func Open(cfg Config) (*Kafka, error) {
 	}
 	switch cfg.Linger {
 	case 0:
-		cfg.Linger = 5 * time.Millisecond
+		cfg.Linger = defaultLinger
 	case NoLinger:
 		cfg.Linger = 0
 	}

@@ -188,9 +188,12 @@ type MemberConfig struct {
 	// Silent is called when records or offsets are held back because the group has not responded for a session timeout,
 	// and may have reassigned the partitions. It must not block, and may be nil.
 	Silent func()
-	// Rested is called when fetch pacing starts a rest, during which records wait at the brokers for up to the
-	// producer's linger. It must not block. If it is nil, fetches are not paced.
+	// Rested is called when fetch pacing starts a rest, during which records wait at the brokers for up to FetchPeriod.
+	// It must not block. If it is nil, fetches are not paced.
 	Rested func()
+	// FetchPeriod is the time between two fetches in a steady flow. It is ignored if the program has set a linger.
+	// Default: the producer's linger, at most 10 ms.
+	FetchPeriod time.Duration
 }
 
 // A Subscription is what a member reads.

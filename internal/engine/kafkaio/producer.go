@@ -53,13 +53,13 @@ type batchProducer struct {
 
 // openBatchProducer creates and starts a producer.
 func (k *Kafka) openBatchProducer() *batchProducer {
-	l := k.newBatchProducer()
+	l := k.newBatchProducer(k.send.linger)
 	k.open(l)
 	return l
 }
 
-func (k *Kafka) newBatchProducer() *batchProducer {
-	l := &batchProducer{k: k, wake: make(chan struct{}, 1), acks: accumulator.NewAckGroup(), acc: accumulator.New(k.send.linger), compressor: k.send.compressor}
+func (k *Kafka) newBatchProducer(linger time.Duration) *batchProducer {
+	l := &batchProducer{k: k, wake: make(chan struct{}, 1), acks: accumulator.NewAckGroup(), acc: accumulator.New(linger), compressor: k.send.compressor}
 	l.ctx, l.cancel = context.WithCancel(k.ctx)
 	return l
 }

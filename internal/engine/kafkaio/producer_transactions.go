@@ -34,7 +34,7 @@ type transactions struct {
 
 // TransactionalProducer implements [Cluster].
 func (k *Kafka) TransactionalProducer(id string) TransactionalProducer {
-	l := k.newBatchProducer()
+	l := k.newBatchProducer(max(k.send.linger, k.send.unlessLingerIsSet(k.cfg.TransactionLinger)))
 	l.txn = &transactions{
 		id: id, timeout: k.cfg.TransactionTimeout,
 		beginning: make(chan struct{}, 1), begun: make(chan struct{}), other: accumulator.NewAckGroup(), added: map[Partition]bool{},

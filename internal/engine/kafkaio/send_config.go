@@ -21,6 +21,18 @@ type sendConfig struct {
 	counted    bool                     // a hook counts the bytes of requests
 }
 
+// defaultLinger is the default of Config.Linger.
+const defaultLinger = 5 * time.Millisecond
+
+// unlessLingerIsSet returns d if the linger has its default, and otherwise 0. A program that chooses a linger wants no
+// longer waits.
+func (w *sendConfig) unlessLingerIsSet(d time.Duration) time.Duration {
+	if w.linger != defaultLinger {
+		return 0
+	}
+	return d
+}
+
 // newSendConfig reads the client's producer options. If an option works only when franz-go builds the batches (the
 // fallback path), the result needs names that option. Otherwise needs is "".
 func newSendConfig(cl *kgo.Client) (w sendConfig, needs string, err error) {

@@ -21,8 +21,8 @@ const (
 
 	// interval is the period over which spells are summed.
 	interval = time.Second
-	// minRate is the number of spells with records per second above which sharing saves requests.
-	minRate = 100
+	// minRate is the number of spells with records per second above which sharing saves transactions.
+	minRate = 10
 	// After sharing ends, tasks stay spread for a hold time. The hold doubles after each period of sharing that was
 	// shorter than calm.
 	firstHold, longestHold, calm = 2 * time.Second, 10 * time.Minute, 2 * time.Minute

@@ -69,7 +69,7 @@ func TestOnlyALightLoadIsShared(t *testing.T) {
 	}{
 		"light":                           {light, true, 2},
 		"no tasks would come together":    {light, false, 0},
-		"few wake-ups":                    {Sum{Count: 24, Total: 20 * ms, Longest: ms}, true, 0},
+		"few wake-ups":                    {Sum{Count: 2, Total: 20 * ms, Longest: ms}, true, 0},
 		"a quarter of the time, together": {Sum{Count: 200, Total: 63 * ms, Longest: ms}, true, 0},
 		"spells that are long in a row":   {Sum{Count: 200, Total: 20 * ms, Longest: 13 * ms}, true, 0},
 	} {

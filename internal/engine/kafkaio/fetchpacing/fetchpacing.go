@@ -4,8 +4,8 @@
 // that starts no goroutine, reads no clock and does no I/O.
 //
 // In a steady flow, a fetch returns only the few records that arrived during the previous fetch, and the request costs
-// far more than processing them. Their results would linger in the producer anyway. So the records wait at the broker
-// instead, and each connection fetches once per period.
+// far more than processing them. Their results would wait for the linger or the commit anyway. So the records wait at
+// the broker instead, and each connection fetches once per period.
 //
 //	free -> Responded -> ready -> Polled -> resting -> the period ends, or another connection has records -> Responded ...
 //
@@ -19,11 +19,8 @@ import (
 	"time"
 )
 
-// maxPeriod limits the length of a rest. Below this limit, the period equals the linger.
-const maxPeriod = 10 * time.Millisecond
-
 const (
-	// minPeriod is the shortest linger for which fetches are paced, because Go's timers fire up to a millisecond late.
+	// minPeriod is the shortest period for which fetches are paced, because Go's timers fire up to a millisecond late.
 	minPeriod = 2 * time.Millisecond
 
 	// A connection earns a point for each prompt response, and rests once it has enough points.
@@ -62,12 +59,12 @@ type Response struct {
 	Behind  bool // the broker has more records
 }
 
-// New returns a Pacer for a member whose producers have the given linger.
-func New(linger time.Duration) *Pacer {
-	if linger < minPeriod {
+// New returns a Pacer whose connections fetch once per period in a steady flow.
+func New(period time.Duration) *Pacer {
+	if period < minPeriod {
 		return &Pacer{}
 	}
-	return &Pacer{period: min(linger, maxPeriod)}
+	return &Pacer{period: period}
 }
 
 // AddConn adds a connection.

@@ -128,7 +128,7 @@ func (f *flow) poll() {
 func dense(trip time.Duration) *broker { return &broker{every: 2 * step, trip: trip} }
 
 func TestASteadyFlowTakesOneFetchPerPeriod(t *testing.T) {
-	for linger, want := range map[time.Duration]int{2 * time.Millisecond: 500, linger: 200, time.Hour: 100} {
+	for linger, want := range map[time.Duration]int{2 * time.Millisecond: 500, linger: 200, 10 * time.Millisecond: 100} {
 		b := dense(4 * step)
 		f := newFlow(linger, b).settled()
 		if b.fetches != want || f.rests != want || b.longest > time.Second/time.Duration(want) {

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine_test
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/testkit"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/opt"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/topic"
+	"github.com/millrace/millrace/window"
+)
+
+// A pacedRun has the rates per second of an application with one worker, and the longest time from when a result was
+// due until a consumer got it.
+type pacedRun struct {
+	commits, fetches, produces int64
+	results                    int
+	longest                    time.Duration
+}
+
+// runPaced sends 200 records per second through the operators, on the clock of a bubble. The value of each result must
+// be the time at which it was due, in ms. during is called once per second.
+func runPaced(t *testing.T, operators func(texts) texts, interval time.Duration, during func(*engine.App)) (run pacedRun) {
+	t.Helper()
+	const warmUp, seconds = 15, 20
+	synctest.Test(t, func(t *testing.T) {
+		b, n := bundled(t, broker.Config{Logger: slog.New(slog.DiscardHandler)}), new(requestCounts)
+		b.create(t, 2, "in", "out")
+		p := &process{b: target{addr: b.addr, dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := b.dial(ctx, network, address)
+			return countedConn{conn, n}, err
+		}}}
+		a := p.start(t, defined(t, func(top *processor.Topology) {
+			operators(kstream.From(top, topic.Of[string, string]("in"))).To(topic.Of[string, string]("out"))
+		}), func(cfg *engine.Config) {
+			cfg.Guarantee, cfg.CommitInterval, cfg.Workers = engine.ExactlyOnce, interval, 1
+		})
+		cl := b.client(t, kgo.DefaultProduceTopic("in"), kgo.ProducerLinger(0), kgo.ConsumeTopics("out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		time.Sleep(350 * time.Millisecond) // so that no window closes with a regular commit
+		ctx, stop := context.WithCancel(t.Context())
+		measured := time.Now().Add(warmUp * time.Second)
+		var consumer sync.WaitGroup
+		consumer.Go(func() {
+			for ctx.Err() == nil {
+				cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+					if ms, _ := strconv.ParseInt(string(r.Value), 10, 64); time.UnixMilli(ms).After(measured) {
+						run.results, run.longest = run.results+1, max(run.longest, time.Since(time.UnixMilli(ms)))
+					}
+				})
+			}
+		})
+		var commits int64
+		for second := range warmUp + seconds {
+			if second == warmUp {
+				commits = a.Progress().Commits
+				n.fetches.Store(0)
+				n.produces.Store(0)
+			}
+			for i := range 200 {
+				now := time.Now()
+				cl.Produce(ctx, &kgo.Record{Key: []byte{byte('a' + i%8)}, Value: strconv.AppendInt(nil, now.UnixMilli(), 10), Timestamp: now}, nil)
+				time.Sleep(5 * time.Millisecond)
+			}
+			during(a)
+		}
+		stop()
+		consumer.Wait()
+		run.commits, run.fetches, run.produces = (a.Progress().Commits-commits)/seconds, n.fetches.Load()/seconds, n.produces.Load()/seconds
+	})
+	return run
+}
+
+// closingWindows regroups the records, and emits the closing time of each window of 10 s.
+func closingWindows(in texts) texts {
+	counts := in.GroupBy("all", func(key, _ string) string { return key + "!" }).Windowed(window.Tumbling(10 * time.Second)).Emit(window.OnClose).Count("counts")
+	return kstream.FromTable(counts).Map(func(k window.Key[string], _ opt.V[int64]) (string, string) {
+		return k.Key, strconv.FormatInt(k.End+window.DefaultGrace.Milliseconds(), 10)
+	})
+}
+
+func queryCounts(a *engine.App) {
+	for _, task := range a.Progress().Tasks {
+		if p, err := a.Part(task.ID); err == nil {
+			_, _ = p.View("counts") // only some tasks have the store
+		}
+	}
+}
+
+func TestASteadyFlowCommitsAsOftenAsSomebodyCanSee(t *testing.T) {
+	testkit.Repetitive(t)
+	nothing := func(*engine.App) {}
+	withForeach := func(in texts) texts {
+		in.Foreach(func(processor.Record[string, string]) {})
+		return closingWindows(in)
+	}
+	for name, tt := range map[string]struct {
+		operators   func(texts) texts
+		interval    time.Duration
+		during      func(*engine.App)
+		least, most int64 // commits per second
+		fetches     int64
+		longest     time.Duration
+	}{
+		"results all the time":     {noSteps, 0, nothing, 9, 10, 21, 150 * time.Millisecond},
+		"a given interval":         {noSteps, 500 * time.Millisecond, nothing, 2, 2, 21, 550 * time.Millisecond},
+		"windows that close":       {closingWindows, 0, nothing, 1, 1, 21, 350 * time.Millisecond},
+		"windows that are read":    {closingWindows, 0, queryCounts, 9, 10, 21, 350 * time.Millisecond},
+		"side effects beside them": {withForeach, 0, nothing, 9, 10, 250, 350 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := runPaced(t, tt.operators, tt.interval, tt.during)
+			if run.commits < tt.least || run.commits > tt.most || run.produces > run.commits+1 || run.fetches > tt.fetches {
+				t.Errorf("%d commits, %d produce requests and %d fetches per second; want %d to %d, as many, and at most %d",
+					run.commits, run.produces, run.fetches, tt.least, tt.most, tt.fetches)
+			}
+			if run.results == 0 || run.longest > tt.longest {
+				t.Errorf("%d results came up to %v after they were due, on the bubble's clock; want at most %v", run.results, run.longest, tt.longest)
+			}
+		})
+	}
+}
