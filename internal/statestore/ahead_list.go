@@ -15,7 +15,7 @@ import (
 // ahead for them from the backing store.
 type aheadList struct {
 	rows  []aheadRow
-	slots []uint32 // open addressing: 16 bits of the hash | position in rows + 1; 0 is free
+	slots []uint32 // open addressing; a slot is 16 bits of the hash, then the index in rows + 1; 0 is free
 	data  []byte   // keys, then values
 	batch [][]byte // reused by read
 }
@@ -29,7 +29,7 @@ type aheadRow struct {
 type extent struct{ from, to uint32 }
 
 const (
-	aheadRowBytes = int(unsafe.Sizeof(aheadRow{})) + 12 // with its slots, on average
+	aheadRowBytes = int(unsafe.Sizeof(aheadRow{})) + 12 // memory per row, including its average share of the slots
 	aheadPosition = 1<<16 - 1                           // mask of the position in a slot
 	aheadBatch    = 256                                 // keys per MultiGet
 

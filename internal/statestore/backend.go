@@ -10,8 +10,8 @@ import "fmt"
 type BackingStore interface {
 	// AppendGet appends the value of key to dst. ok is false if there is none.
 	AppendGet(dst, key []byte) (_ []byte, ok bool, err error)
-	// MultiGet looks up many keys, and passes their results to the function each, in the order of the keys. A value is
-	// valid only during that call. Ascending keys are fastest.
+	// MultiGet looks up many keys, and passes each result to the callback, in the order of the keys. A value is valid
+	// only during that call. Ascending keys are fastest.
 	MultiGet(keys [][]byte, each func(i int, value []byte, ok bool)) error
 	// Iterate opens an iterator over a snapshot of the keys in [lower, upper). A nil bound leaves that end open. The
 	// iterator must be closed.

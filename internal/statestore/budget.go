@@ -5,7 +5,7 @@ package statestore
 import "github.com/millrace/millrace/internal/statestore/budget"
 
 // A Budget is the memory limit of all stores of a process together. The engine derives one from its own memory limit,
-// and opens all stores with it. A [Budgeted] backend gets its shares, in bytes, from BlockCache and WriteBuffers.
+// and opens all stores with it. Its methods BlockCache and WriteBuffers return the shares of a [Budgeted] backend.
 type Budget = budget.Budget
 
 // NewBudget makes a budget of limit bytes.

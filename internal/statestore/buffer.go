@@ -17,7 +17,7 @@ import (
 // A WriteBuffer holds the encoded changes of one store between two commits, with each key once. [Core.Seal] creates it.
 // It is immutable and safe for concurrent use.
 type WriteBuffer struct {
-	records               // in key order, unless the field sorted is set
+	records               // in key order, unless the next field is set
 	sorted  *sortedBuffer // sorted copy, built on demand; nil if recs is already in key order
 	index   bufferIndex
 	keys    bufferKeys // only the store's worker uses it
@@ -41,7 +41,7 @@ type records struct {
 type bufferRec struct {
 	off  int    // of the key
 	klen uint32 // bytes of the key
-	vlen int32  // bytes of the value, or tombstone
+	vlen int32  // bytes of the value, or the constant tombstone
 }
 
 // size returns the bytes of the record in data.
@@ -67,8 +67,8 @@ func (l *WriteBuffer) Times() (newest, gone int64, ok bool) {
 // and last the store's time metadata (see marks). In a window store with duplicates, new rows may come in insertion
 // order instead.
 //
-// Without transactions, a changelog may end in the middle of a commit. Writing the puts first then leaves too many rows
-// rather than too few, for example when sessions are merged.
+// The puts come first because, without transactions, a crash may leave half a commit in the changelog. The restored
+// store then has too many rows rather than too few, for example when sessions are merged.
 //
 // The slices in c never change. Retaining one retains the memory of the whole buffer.
 func (l *WriteBuffer) Each(fn func(c Change) error) error {

@@ -23,8 +23,8 @@ type bufferIndex struct {
 	slots atomic.Pointer[[]uint32]
 }
 
-// keysPerSearch sets when the table is built: when the number of searches reaches the number of keys divided by
-// keysPerSearch. The searches have then cost about a quarter as much as building the table.
+// The table of a buffer with n keys is built after n/keysPerSearch binary searches. These have then cost about a
+// quarter as much as building the table.
 const keysPerSearch = 64
 
 // allowIndex lets the write buffer have a hash table, at most two thirds full. The table's memory is counted from now

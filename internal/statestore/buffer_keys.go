@@ -8,8 +8,8 @@ import (
 )
 
 // bufferKeys is a Bloom filter of the keys in a write buffer. It is for stores with a key cache (keycache.go), which
-// have dozens of write buffers. Searching each of them would cost more than reading the backing store. Like a
-// [bufferIndex], the filter is built only after many searches.
+// have dozens of write buffers. Without filters, searching them all would cost more than reading the backing store. The
+// filter is built only after the buffer has been searched many times.
 type bufferKeys struct {
 	filter   *bloom.Filter // of escaped keys; nil: not made yet
 	searches int

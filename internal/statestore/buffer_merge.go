@@ -39,8 +39,8 @@ type pick struct {
 // at once.
 const mergeAhead = 4
 
-// mergeBuffers merges write buffers, which are given oldest first. It skips the keys for which the function gone
-// returns true, and keys that were added and removed again.
+// mergeBuffers merges write buffers, which are given oldest first. It skips the keys for which the callback returns
+// true, and keys that were added and removed again.
 func mergeBuffers(buffers []*WriteBuffer, gone func(key []byte) bool) *merged {
 	var runs runs
 	buffers = allInOrder(buffers)
@@ -82,7 +82,7 @@ func allOf(l *WriteBuffer) *merged {
 	return m
 }
 
-// marksOf merges buffers whose rows have all expired. The result has only the newest time metadata (see marks).
+// marksOf merges buffers whose rows have all expired. The result has one record: the store's latest time metadata.
 func marksOf(buffers []*WriteBuffer) *merged {
 	m := &merged{buffers: buffers}
 	for i, l := range slices.Backward(buffers) {
@@ -112,7 +112,7 @@ func sharedPrefix(buffers []*WriteBuffer) int {
 	return len(prefix)
 }
 
-// A run is the next record of a write buffer that is being merged.
+// A run is a cursor in one of the write buffers that are being merged. It points to the buffer's next record.
 type run struct {
 	key    []byte
 	head   uint64 // the 8 bytes after the common prefix, which decide most comparisons
@@ -120,7 +120,7 @@ type run struct {
 	buffer uint8
 }
 
-// setKey sets the run's key. marksKey gets the head 0, and sorts first.
+// setKey sets the run's key and head. The head of marksKey is 0, so it sorts first.
 func (r *run) setKey(key []byte, shared int) {
 	r.key, r.head = key, keysort.HeadAt(key, min(shared, len(key)))
 }
@@ -178,8 +178,8 @@ func (m *merged) buffer(seed *keyhash.Seed) *WriteBuffer {
 // pickAhead is how many picked records are prefetched.
 const pickAhead = 8
 
-// prefetchAfter prefetches a record that is picked soon after pick i. That helps for the buffers of a join store, whose
-// data are not in key order.
+// prefetchAfter prefetches a record that is picked soon after pick i. That helps if the records of a buffer are not
+// laid out in key order, as in the store of a join.
 func (m *merged) prefetchAfter(i int) {
 	if i += pickAhead; i < len(m.picks) {
 		m.buffers[m.picks[i].buffer].prefetchRecord(int(m.picks[i].at))

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// The write buffer of a join store has its rows in insertion order (see [journal]). The changelog accepts that order,
+// The write buffer of a join's store has its rows in insertion order (see [journal]). The changelog accepts that order,
 // and most lookups are served by a cache. Only the remaining lookups, and merges of buffers, need key order. So the
-// buffer is sorted on demand. With a short join window, its rows expire before that happens.
+// buffer is sorted on demand. With a short join window, its rows usually expire first, and it is never sorted.
 
 // A sortedBuffer is a copy of such a buffer in key order, built on demand. The two share their data.
 type sortedBuffer struct {

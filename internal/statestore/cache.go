@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A Cell is the entry of a key in a store's entry cache, which holds decoded values. Callers read the cell and pass it
-// back to the store that returned it. They must not write to it, except to set Value for [KeyValueStore.Update]. It is
-// valid until the next call on the store, which may evict it or reuse it for another key.
+// A Cell holds the decoded value of one key in a store's cache. This package also calls it an entry. Callers read the
+// cell and pass it back to the store that returned it. They must not write to it, except to set Value for
+// [KeyValueStore.Update]. It is valid until the next call on the store, which may evict it or reuse it for another key.
 //
 // It has two promoted fields. OK reports whether the key has a value. Timestamp is the value's timestamp, in ms since
 // the Unix epoch.
@@ -23,8 +23,8 @@ type Cell[V any] struct {
 }
 
 // Lent reports whether other code may share the memory of Value. That is so if a serde has decoded the value, or if
-// Get, a scan or EachDirty has returned it since it was set. A caller may modify Value in place and then set it again
-// only if Lent is false, and the caller itself has set the value and has not passed it on.
+// Get, a scan or EachDirty has returned it since it was set. A caller may modify Value in place only if Lent is false,
+// and the caller has set the value itself and has not shared it. It must then set the cell again.
 func (c *Cell[V]) Lent() bool { return c.state&cellLent != 0 }
 
 // cellHead is a [Cell] without its value. It holds no pointer, so the garbage collector skips the table if the values
@@ -96,14 +96,14 @@ const shortKey = 16
 // cache, it becomes the old one. Eviction therefore needs no LRU list and no bookkeeping per access.
 type generation struct {
 	of     entryType
-	slots  []uint64     // upper half of the hash | index + 1; 0 is free
+	slots  []uint64     // a slot is the upper half of the hash, then the entry's index + 1; 0 is free
 	chunks []slab.Slice // of chunkLen entries each
 	n      int
 	first  uint32 // entries before this one were dropped
 	used   int    // number of slots in use
 	keys   arena
 	bytes  int64 // memory of entries, slots, keys and estimated values
-	spare  int64 // the peak of the field bytes before a reset; that memory is still allocated
+	spare  int64 // the highest value that bytes had before a reset; that memory is still allocated
 }
 
 const chunkLen = 256
@@ -195,8 +195,8 @@ func (g *generation) link(hash uint64, e *entry) {
 	g.put(hash, e.index)
 }
 
-// sparseSlots is the table size below which the load factor is halved. Such a table fits in the CPU cache, so avoiding
-// mispredicted probes matters more than saving memory.
+// A table with fewer than sparseSlots slots has half the usual load factor. It fits in the CPU cache anyway, so fewer
+// collisions matter more than saving memory.
 const sparseSlots = 16 << 10
 
 func (g *generation) full() bool {
@@ -230,8 +230,8 @@ func (g *generation) fillSlots(size int) {
 }
 
 // dropFirst drops the oldest entries until the generation's memory is at most target, and reports whether any entries
-// are left. Slots and long keys are freed only with the whole generation. An emptied chunk is handed to the generation
-// heir for reuse, unless that already has a spare chunk.
+// are left. Slots and long keys are freed only with the whole generation. An emptied chunk goes to the given generation
+// for reuse, unless that one already has a spare chunk.
 func (g *generation) dropFirst(target int64, heir *generation) bool {
 	for ; g.bytes > target && int(g.first) < g.n; g.first++ {
 		e := g.at(g.first)

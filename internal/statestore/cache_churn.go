@@ -6,9 +6,8 @@ import "github.com/millrace/millrace/internal/debug/invariant"
 
 // Many stores have short-lived rows: timers, buffered records, orders. Far more of these are added and removed between
 // two commits than exist at any one time. The store keeps a cache entry for each key that has changed since the last
-// commit. These entries would grow until the memory limit forces an early commit, which writes all rows that happen to
-// exist at that moment. To avoid this, the store forgets a row that was both added and removed since the last commit.
-// The entry of such a row is called void.
+// commit, so the entries would pile up until the memory limit forces an early commit. To avoid this, the store forgets
+// a row that was both added and removed since the last commit. The entry of such a row is called void.
 
 // A churn tracks the short-lived rows of a store.
 type churn struct {
@@ -33,7 +32,7 @@ func (s *core) drop(c *entry) {
 	}
 }
 
-// revive is called before a dropped cell is set.
+// revive is called before a dropped entry is set again.
 func (s *core) revive(c *entry) {
 	if s.churn.expected && c.isVoid() {
 		s.churn.void--
@@ -42,7 +41,7 @@ func (s *core) revive(c *entry) {
 }
 
 // mostlyVoid reports whether enough entries are void to make forgetVoid worth its pass over the cache. With -tags
-// invariants, small stores qualify too, so that tests catch a caller that keeps a cell for too long.
+// invariants, small stores qualify too, so that tests catch a caller that keeps an entry for too long.
 func (s *core) mostlyVoid() bool {
 	return 2*s.churn.void > s.young.n && (s.churn.void >= minSwept || invariant.Enabled)
 }
@@ -68,6 +67,6 @@ func (s *core) forgetVoid() {
 	}
 	invariant.Check(len(s.dirty)-len(dirty) == s.churn.void, "void entries were miscounted")
 	s.dirty, s.order, s.churn.void = dirty, dirtyOrder{}, 0
-	s.cachedBuffers = 0 // a buffer may have the tombstone of a removed entry
+	s.cachedBuffers = 0 // a write buffer may hold a key whose entry is now gone, so lookups must search all buffers
 	s.rotations++
 }

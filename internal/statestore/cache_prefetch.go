@@ -21,10 +21,10 @@ import (
 const (
 	prefetchKeys    = 64       // keys per prefetch
 	prefetchEntries = 1 << 10  // a table with fewer entries stays in the CPU cache, and is not prefetched
-	prefetchWindows = 8 << 10  // that threshold for windows, whose keys cost more to compute
-	prefetchMixed   = 32 << 10 // that threshold for interleaved lookups, which hash and probe each key twice
+	prefetchWindows = 8 << 10  // the same limit for window stores, whose keys cost more to compute
+	prefetchMixed   = 32 << 10 // the same limit if hinted and other lookups are mixed, so keys are hashed twice
 	prefetchRows    = 2        // how many of a key's newest rows in the key cache a typical lookup reads
-	prefetchPause   = 32       // prefetches to skip after one that found no key, and so may have wrong hints
+	prefetchPause   = 32       // if a prefetch finds no key, its hints may be wrong, so this many are skipped
 )
 
 // A prefetchState is the state that prefetching keeps between calls.
@@ -33,11 +33,11 @@ type prefetchState struct {
 	probe uint64 // hash of the last key before the pause
 	sum   uint64 // of the words read, so that the compiler cannot remove the reads
 
-	// found predicts the entry for each row of the last prefetch. It holds the entry's index + 1 in the young
-	// generation, or 0. Lookups that come in this order need neither a hash nor a slot.
+	// found has an element for each row of the last prefetch: the index + 1 of its entry in the young generation, or 0.
+	// Lookups that come in the same order take their entry from here, without hashing the key.
 	found   []uint32
-	next    uint     // the position in the list above of the next lookup
-	nextSet uint     // the position of the next write without a read, which may follow a lookup
+	next    uint     // the position in that list of the next lookup
+	nextSet uint     // the same for writes that do not read the old value
 	hashes  []uint64 // reused by hashesOf
 }
 
@@ -46,8 +46,8 @@ func (w *prefetchState) pause(hashes []uint64) {
 	w.skips, w.probe = prefetchPause, hashes[len(hashes)-1]
 }
 
-// lookedUp ends a pause if the last hint before the pause is really looked up. The hints were then right, and their
-// keys were just new or not cached.
+// lookedUp is called with the hash of a key that is looked up. If that key was the last hint before a pause, the hints
+// were right after all, so the pause ends.
 func (w *prefetchState) lookedUp(hash uint64) {
 	if hash == w.probe {
 		w.skips = 0
@@ -162,7 +162,7 @@ func (s *core) prefetchCold(keys [][]byte, rows rowsOf) {
 }
 
 // prefetchPlaces prefetches the addresses that lookups of the hashes will touch, in the same order: both generations,
-// the write buffers, the filter and the values. It stores the index + 1 of each young entry in the slice found, and
+// the write buffers, the filter and the values. It fills the second slice as described at prefetchState.found, and
 // returns how many of the keys are in memory. It overwrites the hashes.
 func (s *core) prefetchPlaces(hashes []uint64, found []uint32) (cached int) {
 	var old [prefetchKeys]uint32
@@ -209,8 +209,8 @@ func (s *core) prefetchKeyCache(keys [][]byte) {
 	}
 }
 
-// prefetchDue prefetches the key cache's entries and rows for keys whose windows or sessions Release is about to
-// return.
+// prefetchDue prefetches the key cache's entries and rows for keys whose windows or sessions have ended, and are about
+// to be passed to the operator.
 func (s *core) prefetchDue(keys [][]byte) {
 	h := s.keyCache
 	if h == nil || h.young.n+h.old.n < prefetchEntries {
@@ -228,8 +228,8 @@ func (s *core) prefetchDue(keys [][]byte) {
 	}
 }
 
-// prefetchEnded repeats prefetchDue for one chunk of a long list of due rows. By the time that Release reaches the
-// chunk, the first prefetch has left the CPU cache.
+// prefetchEnded repeats prefetchDue for one chunk of a long list of such rows. By the time that the chunk is processed,
+// the memory from the first prefetch has left the CPU cache.
 func (s *core) prefetchEnded(rows []waitingRow) {
 	if len(rows) < prefetchKeys {
 		return
@@ -272,8 +272,8 @@ func (s *core) prefetchOutside(items []keysort.Item) {
 	}
 }
 
-// prefetchHints prefetches the slots and entries of the hashes. It stores the index + 1 of each entry, or 0, in the
-// slice found. It returns the hashes that have no entry, in the memory of its argument.
+// prefetchHints prefetches the slots and entries of the hashes. It fills the second slice as described at
+// prefetchState.found. It returns the hashes that have no entry, in the memory of its argument.
 func (g *generation) prefetchHints(w *prefetchState, hashes []uint64, found []uint32) (missing []uint64) {
 	found = found[:len(hashes)]
 	if g.n == 0 {

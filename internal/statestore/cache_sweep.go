@@ -8,17 +8,17 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// The cache entries of expired windows and of dropped keys are never used again. They would stay in the cache until it
-// is full, and spread the useful entries over far more memory than the CPU caches hold. So [Core.Seal] removes them at
-// the start of a commit. This is called a sweep.
+// The cache entries of expired windows and of deleted short-lived keys are never used again. They would stay in the
+// cache until it is full, and spread the useful entries over far more memory than the CPU caches hold. So [Core.Seal]
+// removes them at the start of a commit. This is called a sweep.
 
 const (
 	minSwept     = 2 << 10 // a table with fewer entries is not swept
 	sweepSamples = 32      // entries sampled to decide whether a sweep is worth its cost
 )
 
-// sweep removes the useless entries from the cache's young [generation], if they make up about half of it or more. No
-// entry may have a change that Seal has not encoded yet.
+// sweep removes the useless entries from the cache's young [generation], if they make up about half of it or more. Call
+// it only after Seal has encoded all changes.
 func (s *core) sweep() {
 	if s.keyCache != nil {
 		unneeded := s.clock.unneeded()
@@ -33,17 +33,18 @@ func (s *core) sweep() {
 	if g.mostly(useless) {
 		g.removeIf(useless)
 		s.rotations++
-		if s.clock == nil { // lookups of dropped keys must search the write buffers again; expired rows get no lookups
+		if s.clock == nil { // the deleted keys are no longer cached, so lookups must search all write buffers
 			s.cachedBuffers = 0
 		}
 	}
 }
 
-// sweep removes the keys whose rows all have a time up to floor, if they make up about half of the young generation or
-// more. Order ids in a join are an example: such a key never recurs, so no newer row ever displaces its expired rows.
+// sweep removes the keys that have no row after the time floor, if they make up about half of the young generation or
+// more. Otherwise, expired rows are dropped only when their key gets a new row, and a key such as an order id never
+// does.
 func (h *keyRowCache) sweep(floor int64) {
 	expired := func(e *entry) bool { return e.keyRows().newest() <= floor }
-	// While uncached rows after floor may exist, even a key without rows is useful: it saves a read.
+	// An empty entry is useful while uncached keys may have rows after floor: it shows that this key has none.
 	if h.completeAfter > floor || !h.young.mostly(expired) {
 		return
 	}

@@ -45,12 +45,12 @@ func (o Options) withDefaults() Options {
 // A core is the part that all kinds of store share. Each kind embeds a core and encodes the keys for it. A core has no
 // type parameters: keys are bytes as in the backing store, and values are handled through package slab.
 //
-// Decoded values are kept in the entry cache, which has a young and an old [generation]. An entry that has changed
-// since the last [Core.Seal] is dirty, and the dirty entries together are the open buffer. Seal encodes them into a
-// write buffer. Some stores also cache all recent rows of a key together, in the key cache.
+// Decoded values are kept in the entry cache, which has a young and an old [generation]. Names in the code also call an
+// entry a cell. An entry that has changed since the last [Core.Seal] is dirty, and the dirty entries together are the
+// open buffer. Seal encodes them into a write buffer. Some stores also have a key cache: see [keyRowCache].
 //
-// The type is large on purpose. A lookup or a write touches all these parts, and each of them can evict from or
-// invalidate the others. The state of each part is a type of its own, and core has the methods that span several parts.
+// The type is large on purpose. A lookup or a write touches several caches and buffers, and each can evict from or
+// invalidate the others. Each has its own type, and core has the methods that involve several of them.
 //
 // The field keyBuf is an implicit argument: the methods that find, read or write an entry use the key that the caller
 // has put there. Only the method cell takes its key as a parameter, and it sets keyBuf only on a cache miss.
@@ -72,10 +72,10 @@ type core struct {
 	rotations      uint64            // how often young has been replaced or swept
 	dirty          []uint32          // indexes of the dirty entries in young, in order of their first change
 	dirtyBytes     int64             // memory of these entries
-	journal        journal           // replaces the dirty entries in a window store with duplicates
+	journal        journal           // in a window store with duplicates, holds new rows in place of dirty entries
 	order          dirtyOrder        // sorts the dirty entries or the journal for scans
 	keyCache       *keyRowCache      // nil if the store has no key cache
-	live           *liveRows         // all rows in key order; nil unless scans have skipped many deleted keys
+	live           *liveRows         // an in-memory copy of all rows, for fast scans (core_live.go); usually nil
 	encodings      map[string][]byte // with -tags invariants: the encoding of each value when it was set
 	fold           *fold             // collects changelog records during a restore; otherwise nil
 	standby        *standbyState     // extra state during the restore of a standby; otherwise nil
@@ -112,7 +112,7 @@ func (s *core) init(name string, keys, values Codec, base BackingStore, opt Opti
 	}
 }
 
-// cell returns the cell of key, which may be keyBuf. If it is not in the cache, its value is read from the write
+// cell returns the entry of key, which may be keyBuf. If it is not in the cache, its value is read from the write
 // buffers and the backing store.
 func (s *core) cell(key []byte) (*entry, error) {
 	s.lookups++
@@ -132,7 +132,7 @@ func (s *core) cell(key []byte) (*entry, error) {
 	return s.load(hash)
 }
 
-// cellIfAny returns the cell of keyBuf. If the key has no value, it returns nil and leaves the cache unchanged.
+// cellIfAny returns the entry of keyBuf. If the key has no value, it returns nil and leaves the cache unchanged.
 func (s *core) cellIfAny() (*entry, error) {
 	hash := s.hash(s.keyBuf)
 	for _, g := range [...]*generation{s.young, s.old} {
@@ -155,8 +155,8 @@ func (s *core) cellIfAny() (*entry, error) {
 	return s.fill(hash, body, true)
 }
 
-// cellToSet returns the cell of keyBuf, for a caller that sets the cell without reading it. It duplicates the fast path
-// of the method cell, to save a call.
+// cellToSet returns the entry of keyBuf, for a caller that sets it without reading it. It duplicates the fast path of
+// the method cell, to save a call.
 func (s *core) cellToSet() (*entry, error) {
 	if w := &s.prefetching; w.nextSet < uint(len(w.found)) {
 		index := w.found[w.nextSet] - 1
@@ -169,8 +169,8 @@ func (s *core) cellToSet() (*entry, error) {
 	return s.cellUnread(cellBlind)
 }
 
-// cellUnread returns the cell of keyBuf without reading the write buffers or the backing store. Pass cellBlind if the
-// caller will overwrite the cell, and 0 if the key is known to have no value.
+// cellUnread returns the entry of keyBuf without reading the write buffers or the backing store. Pass cellBlind if the
+// caller will overwrite the entry, and 0 if the key is known to have no value.
 func (s *core) cellUnread(state uint8) (*entry, error) {
 	hash := s.hash(s.keyBuf)
 	s.prefetching.lookedUp(hash)
@@ -250,7 +250,7 @@ func (s *core) eachDirty(fn func(key []byte, e *entry) error) error {
 	return nil
 }
 
-// set sets the key of c to the value that the caller has put into c. If that is the null of its type, it removes the key.
+// set records that the caller has put a new value into c. If that value is null, set removes the key.
 func (s *core) set(c *entry, timestamp int64) {
 	if s.values.isNull(c.value()) {
 		s.unset(c, timestamp)
@@ -354,7 +354,7 @@ func (s *core) load(hash uint64) (*entry, error) {
 	return s.fill(hash, body, ok)
 }
 
-// fill creates the cell of keyBuf from body, which is a stored timestamp and value.
+// fill creates the entry of keyBuf from body, which is a stored timestamp and value.
 func (s *core) fill(hash uint64, body []byte, ok bool) (*entry, error) {
 	e, timestamp := s.ensureEntry(hash, len(body)), int64(0)
 	if ok {

@@ -16,15 +16,15 @@ type ahead struct {
 	lookups int64         // lookups that no write buffer could serve
 }
 
-// A hintStream tracks one sequence of hints, such as the keys of one input. Hints are the keys of upcoming lookups,
-// which a [Prefetcher] announces. The stream collects the hinted keys that are not in memory in a list, and reads their
+// A hintStream tracks one sequence of hints, such as the keys of one input. A hint is a key that will probably be
+// looked up soon: see [Prefetcher]. The stream makes a list of the hinted keys that are not in memory, and reads their
 // values in one batch.
 //
-// Sequences advance at different speeds, and some predict badly. So a list is read only if most keys of the previous
-// list were really looked up. It has at most twice as many keys as were looked up.
+// Some sequences predict badly. So the values of a list are read only if most keys of the previous list were really
+// looked up. A list has at most twice as many keys as were looked up in the previous one.
 type hintStream struct {
 	rows rowsOf
-	// cold returns the key that a lookup of row would read from the backing store, if any.
+	// cold returns the key that a lookup of row would read from the backing store. ok is false if it would read none.
 	cold func(row []byte) (key []byte, hash uint64, ok bool)
 	list aheadList
 	fit  int // how many keys fit in the next list, estimated from the values of the last one
@@ -39,13 +39,13 @@ type hintStream struct {
 const (
 	minAhead   = 8        // a list is built if at least one in this many hints led to a read of the backing store
 	maxAhead   = 16 << 10 // keys per list
-	maxStreams = 8        // streams with a list: each lookup checks them all
+	maxStreams = 8        // maximum streams that have a list; few, because each lookup checks every list
 	idleStream = 64 << 10 // lookups without a hint after which a stream loses its list
 
-	minAheadBytes, maxAheadBytes = 256 << 10, 8 << 20 // range of the limit for all lists, which scales with the store's memory
+	minAheadBytes, maxAheadBytes = 256 << 10, 8 << 20 // bounds of the memory limit for all lists together
 )
 
-// newHintStream returns a hint stream for lookups of single rows.
+// newHintStream returns a hint stream for point lookups.
 func (s *core) newHintStream(rows rowsOf) *hintStream {
 	return &hintStream{rows: rows, cold: func(key []byte) ([]byte, uint64, bool) {
 		hash := s.hash(key)
@@ -53,8 +53,8 @@ func (s *core) newHintStream(rows rowsOf) *hintStream {
 	}}
 }
 
-// readAhead takes the next hints of a stream, and builds a new list when the last one is used up. The iterator yields
-// the hints after those, and may be nil.
+// readAhead takes the next hints of a stream, and builds a new list when the last one is used up. The last argument
+// yields the hints that follow, and may be nil.
 func (s *core) readAhead(l *hintStream, next [][]byte, later iter.Seq[[]byte]) {
 	a := &s.ahead
 	next = next[:min(len(next), prefetchKeys)]

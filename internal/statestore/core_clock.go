@@ -12,7 +12,7 @@ import (
 )
 
 // marks are the time metadata of a store whose rows expire. They are stored as one extra record, in the backing store
-// and in the changelog. The time of a row is the start of its window, or the end of its session.
+// and in the changelog. A row's time is the start of its window, or the end of its session.
 type marks struct {
 	observed int64  // highest time seen; NoTime at first
 	reach    int64  // upper bound of the times of all rows; NoTime if there never was a row
@@ -99,21 +99,21 @@ type clock struct {
 	needed    int64 // ms for which the store's operator still reads a row; 0: until it expires
 	segment   int64 // ms; expired rows are removed from the backing store in time spans of this length
 
-	limit func(int64) int64 // see LimitTime; nil: none
+	limit func(int64) int64 // adjusts each observed time: see [Timed.LimitTime]; may be nil
 
 	loaded    bool  // the marks have been read from the store
 	now       marks // the current marks
 	sealed    marks // as of the last Seal, which is the start of a commit
 	committed marks // as of the last Commit
-	// A store may keep rows from expiring until its method Release has passed them to the operator.
-	released int64         // later rows do not expire; math.MaxInt64 if no row waits for Release
+	// A store may keep rows from expiring until its method Release has passed them to the operator, to be emitted.
+	released int64         // rows after this time do not expire; math.MaxInt64 if no row waits for Release
 	waiting  *releaseIndex // index of the rows that wait for Release; nil if none do
-	written  marks         // as in the committed part of the changelog
+	written  marks         // the marks that the committed part of the changelog holds
 	floor    int64         // rows up to and including this time have expired
 	refused  int64         // number of changes rejected because their row had expired
-	err      error         // error of a read in a method without an error result; Seal returns it
+	err      error         // a read error from a method that cannot return it; Seal returns it
 
-	restored  marks // of the rows seen during a restore
+	restored  marks // the marks computed from the rows of a restore
 	discarded int64 // see keyRowCache.discardedUpTo
 	inherited int64 // upper bound of the times of rows that existed at the start or were restored
 }
@@ -142,7 +142,7 @@ func (k *clock) floorOf(observed int64) int64 {
 }
 
 // unneeded returns the time up to which the operator needs no rows: they have expired, or are kept only for interactive
-// queries. It allows 1.5 times k.needed, because the most delayed records of sliding windows look back that far.
+// queries. It goes back 1.5 times k.needed, because in a sliding window an out-of-order record can look back that far.
 func (k *clock) unneeded() int64 {
 	span := k.needed + k.needed/2
 	if span <= 0 || k.now.observed < NoTime+span {
@@ -247,7 +247,7 @@ func (k *clock) live(from, to int64) (lo, hi int64, ok bool) {
 // skips the other keys.
 const maxSegments = 8
 
-// segments returns the segments of the times from lo to hi; false if there are more than maxSegments.
+// segments returns the numbers of the segments from time lo to hi. It returns false if there are over maxSegments.
 func (k *clock) segments(lo, hi int64) ([]int64, bool) {
 	first, last := keyenc.SegmentOf(lo, k.segment), keyenc.SegmentOf(hi, k.segment)
 	if uint64(last-first) >= maxSegments {

@@ -16,7 +16,7 @@ import (
 // sorted run per commit. A hash table would cost a CPU cache miss per record.
 type fold struct {
 	rows      WriteBuffer // only the fields recs and data are used
-	sortedLen int         // length of the prefix of rows that is sorted and has no duplicate keys
+	sortedLen int         // this many records at the start of rows are sorted, without duplicate keys
 	marks     []byte      // the store's time metadata, as stored under marksKey; nil if there is none
 	added     int64       // bytes of all records added, including replaced ones
 }

@@ -21,7 +21,7 @@ import (
 // A call that does need cache entries, such as Delete, converts the journal's rows to entries. The store then uses
 // entries until the next Seal.
 
-// A journal is the open buffer of a window store with duplicates. It has rows only while no cache entry is changed.
+// A journal is the open buffer of a join store: a window store with duplicates. It is empty while entries are in use.
 type journal struct {
 	rows     journalRows // a row's position is its sequence number minus that of the first row
 	values   slab.Slice  // of each row

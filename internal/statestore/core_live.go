@@ -16,13 +16,13 @@ import (
 // a tree in memory, if they fit. Scans then read only the tree. The store drops the tree when maintaining it has cost
 // more than the scans have saved.
 //
-// Only stores with [KeyValueStore.ExpectScans] build the tree. The DSL's operators do not set that hint: they start
-// their scans where their rows are, so the tree would cost them time and save none.
+// Only stores with [KeyValueStore.ExpectScans] build the tree. The DSL's operators do not set that hint, because they
+// start their scans after the deleted keys, so the tree would save them nothing.
 
 // Costs, as multiples of the cost of stepping over one deleted key.
 const (
-	costOfGathered = 8  // a row that is read into the tree
-	costOfChange   = 4  // a change of the tree
+	costOfGathered = 8  // reading a row into the tree
+	costOfChange   = 4  // changing a row in the tree
 	costOfOpening  = 32 // opening a scan of the write buffers and the backing store
 )
 
@@ -54,10 +54,10 @@ func (w *scanWaste) take() (all, each int64, ok bool) {
 	return all, each, true
 }
 
-// liveRows holds all rows of a store, including uncommitted ones. Keys and rows are only appended, so a scan needs only
-// a copy-on-write clone of the tree to have a snapshot.
+// liveRows holds all rows of a store, including uncommitted ones. A change appends a new row and never overwrites the
+// old one. So a copy-on-write clone of the tree is enough to give a scan its snapshot.
 type liveRows struct {
-	tree   *keyTree // the field pos of each key is its index in rows
+	tree   *keyTree // each key in it has the index of its row
 	keys   arena
 	rows   []liveRow  // including rows that have been replaced or deleted
 	values slab.Slice // of rows

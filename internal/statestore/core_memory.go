@@ -12,8 +12,8 @@ func (s *core) cacheBytes() int64 {
 	limit := s.share.Cache(s.opt.CacheBytes)
 	beside := s.filter.bits.Bytes() + s.ahead.bytes + min(s.reserved, limit/2) + s.liveBytes()
 	if s.keyCache != nil {
-		// Charge at most half of the limit. The key cache needs the other half, or even the most recent join partner
-		// would be read from disk.
+		// The times of evicted keys count for at most half of the limit. The key cache needs the other half for rows,
+		// or a join would read even the most recent rows from disk.
 		beside += min(s.keyCache.times.Bytes(), limit/2)
 	}
 	if s.packed.rows != nil {
@@ -121,7 +121,7 @@ func (s *core) Shrink(target int64) {
 	s.memory()
 }
 
-// Trim implements [Core]. Unlike Shrink, it keeps the newer entries, and the indexes.
+// Trim implements [Core]. Unlike Shrink, it keeps the newer entries and the store's indexes.
 func (s *core) Trim() {
 	if s.memory(); !s.share.Exceeded() {
 		return

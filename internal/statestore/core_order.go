@@ -18,14 +18,14 @@ type dirtyOrder struct {
 	tree     *keyTree     // nil: it has no keys
 	prefix   commonPrefix // of most keys in the tree
 	sorted   int          // the dirty keys before this position are in the tree
-	searched int          // total number of checks of the keys that are not in the tree
+	searched int          // comparisons that linear searches have made with the keys outside the tree
 	found    []dirtyKey   // of the last scan; the next one uses its memory
 }
 
 // searchesPerSort is about how many checks of a key cost as much as inserting it into the tree.
 const searchesPerSort = 16
 
-// fewUnsorted is the number of new keys up to which a scan inserts them into an existing tree at once.
+// If a tree exists and at most fewUnsorted keys are outside it, a scan inserts them without waiting for more searches.
 const fewUnsorted = 4
 
 // dirtyKey is a dirty key, with its position in core.dirty or in core.journal.

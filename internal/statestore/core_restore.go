@@ -105,8 +105,8 @@ func (s *core) applyFold() error {
 	return s.loadFold()
 }
 
-// foldMarks updates the store's time metadata (see [marks]) in the fold, from the restored rows. That is needed because
-// the changelog may end before the metadata of its last commit, and a changelog of Kafka Streams has no such metadata.
+// foldMarks recomputes the store's time metadata (see [marks]) from the restored rows, and puts it into the fold. The
+// changelog's own metadata may be outdated after a crash, and a changelog of Kafka Streams has none.
 func (s *core) foldMarks() error {
 	if s.clock == nil {
 		return nil

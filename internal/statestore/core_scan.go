@@ -20,11 +20,11 @@ type span struct {
 	ranges    []keyRange            // in key order
 	keys      keyorder.Order        // key-value stores only: the order of the keys within a range
 	sorter    *keyorder.Sorter      // in a key-value store: sorts windowed keys; nil: they are stored in order
-	only      []byte                // RawView only: replaces ranges if the span can have just this one key
+	only      []byte                // for a RawView: if not nil, the only key that can match; replaces ranges
 	accept    func(key []byte) bool // selects rows within the ranges; nil: all
 	maxRows   int                   // maximum number of rows; 0: no limit
 	few       bool                  // readRows fails if there are too many rows to copy: see maxCopiedRows
-	unchanged bool                  // none of the rows has changed since the last Seal
+	unchanged bool                  // none of the rows has changed since the last commit began
 	unwritten bool                  // the backing store has none of the rows
 }
 
@@ -82,7 +82,7 @@ func successor(prefix []byte) []byte {
 // A part is one range of a scan.
 type part struct {
 	merge
-	open *snapshot // the changes since the last Seal, which are the newest source; nil if there are none
+	open *snapshot // the changes since the last commit began; nil if there are none
 }
 
 // A rowScan reads encoded keys and decoded values.
@@ -275,7 +275,7 @@ func (sc *rowScan) nextByKey() bool {
 	return true
 }
 
-// rescan returns a function for [keyorder.Sorter.Rescan]. Its argument opens the scans.
+// rescan returns a function for [keyorder.Sorter.Rescan], which opens its scans with the given function.
 func rescan(open func(span) *rowScan) func([]byte, func([]byte) error) error {
 	return func(prefix []byte, each func([]byte) error) error {
 		rows := open(prefixSpan(prefix))

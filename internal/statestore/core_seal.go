@@ -117,9 +117,9 @@ func (s *core) encodeMarks(l *WriteBuffer, changed bool) {
 // those to leave out, because they were added and removed, or have expired. The last result estimates the encoded size
 // of the first list and the marks. The scratch slice must have capacity for twice the dirty entries.
 //
-// Each pass over the entries of a large table misses the CPU cache. So this one pass also extracts the bytes by which
-// the sort compares keys: those after the keys' common prefix. It guesses that this prefix is as long as at the last
-// Seal.
+// Each pass over the entries of a large table misses the CPU cache, so this pass also prepares the sort. From each key,
+// it extracts the bytes that follow the common prefix of all keys. It assumes that this prefix is as long as at the
+// last Seal.
 func (s *core) changes(scratch []keysort.Item) (live []keysort.Item, gone []uint32, size int) {
 	live, size = scratch, marksBytes
 	var prefix []byte
@@ -169,7 +169,7 @@ func (s *core) encodeAll(l *WriteBuffer, live []keysort.Item) error {
 	}()
 	next := prefetchKeys // the entry to prefetch while the current one is encoded
 	for some := range slices.Chunk(live, prefetchKeys) {
-		for _, it := range some { // in a separate loop, the CPU cache misses overlap
+		for _, it := range some { // a separate loop, so that the CPU cache misses overlap
 			s.young.at(it.Index).state &^= cellDirty | cellFresh
 		}
 		s.prefetchOutside(some)
@@ -259,7 +259,7 @@ func (s *core) Discard() {
 	s.forgetDirty()
 	if s.clock != nil && s.clock.loaded {
 		if s.clock.waiting != nil {
-			s.hold() // rows that Release has returned since the commit must not expire yet
+			s.hold() // the rollback may have undone a Release, so its rows must not expire yet
 		}
 		s.clock.set(s.clock.committed)
 		s.clock.sealed = s.clock.written

@@ -5,8 +5,8 @@ package statestore
 import "fmt"
 
 // A standby is a store whose restore never ends. It collects changelog records in a [fold], which keeps the last record
-// of each key. Writing them to the backing store every second would create a new table each time, and keep the backing
-// store compacting. So the records wait in memory, within the same limit as an active store's committed write buffers.
+// of each key. The fold stays in memory until it reaches the limit for committed write buffers. Writing it every second
+// would create a new table file each time, and keep the backing store compacting.
 //
 // An active store removes expired rows after its commits. A standby has no commits, so it removes them whenever it
 // writes to the backing store.
@@ -18,8 +18,8 @@ type standbyState struct {
 }
 
 const (
-	// The fold is sorted, which drops replaced records, whenever it has grown by sortFactor. So a store with few keys
-	// takes little memory, and a store with many keys rarely sorts a record twice.
+	// The fold is sorted whenever it has grown by sortFactor. Sorting drops replaced records, so a store with few keys
+	// takes little memory. The factor is large so that a store with many keys rarely sorts a record twice.
 	sortFactor = 4
 	minSort    = 512 << 10
 )
@@ -33,7 +33,7 @@ func (s *core) Follow(observed int64) {
 		s.standby = &standbyState{observed: observed, sortAt: minSort}
 	}
 	s.standby.observed = max(s.standby.observed, observed)
-	s.share.Restoring(false) // nothing waits for the end of this restore
+	s.share.Restoring(false) // this restore never ends, so other stores must not wait for it
 }
 
 // boundStandby keeps the fold of a standby within limit bytes, and within the store's share for committed buffers.
@@ -54,9 +54,8 @@ func (s *core) boundStandby(limit int64) error {
 	return s.loadFold()
 }
 
-// compactStandby sorts the fold and drops expired rows. It also drops the tombstone of a row that is later than every
-// row in the backing store, because there is nothing to delete. A growing session leaves such a tombstone with each
-// record.
+// compactStandby sorts the fold and drops expired rows. It also drops the tombstones of rows that are newer than all
+// rows in the backing store, since they delete nothing there. A growing session makes one such tombstone per record.
 func (s *core) compactStandby() error {
 	if s.clock == nil {
 		s.fold.sort()
@@ -74,6 +73,6 @@ func (s *core) compactStandby() error {
 	return nil
 }
 
-// standbyClock returns the clock that decides which rows of a standby have expired. Unlike an active store's clock, it
-// does not wait for Release.
+// standbyClock returns the [clock] that decides which rows of a standby have expired. Unlike in an active store, rows
+// expire even if the operator has not emitted them yet.
 func (s *core) standbyClock() *clock { return s.clock.at(marks{observed: s.standby.observed}) }

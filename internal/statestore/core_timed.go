@@ -22,13 +22,12 @@ type Timed interface {
 	// Observe moves the observed time to t, ms since the Unix epoch. Rows whose time is not after
 	// ObservedTime - retention expire. An earlier t has no effect.
 	Observe(t int64)
-	// LimitTime makes the store observe limit(t) in place of each time t. A row whose time is later than that result is
-	// still stored.
+	// LimitTime makes the store observe limit(t) in place of each time t. That affects only expiry: rows keep their own
+	// times.
 	LimitTime(limit func(t int64) int64)
 	// Resume sets the observed time to that of the last commit. Call it after Restored, before the store is used.
-	// Without transactions, a changelog may end with records that were never committed. Their observed time is too
-	// high, so reprocessed records would find their rows expired. Without a call of Resume, the store keeps the
-	// changelog's time.
+	// Without transactions, a changelog may end with records that were never committed. Restoring them advances the
+	// observed time too far, and reprocessed input would find its rows expired. Resume undoes that advance.
 	Resume(observed int64)
 }
 
@@ -69,7 +68,7 @@ func (s *timedCore) Resume(observed int64) {
 	m.observed = observed
 	k.set(m)
 	s.cachedBuffers = 0
-	k.committed = m // the next Seal writes it
+	k.committed = m // the next commit writes these marks to the changelog
 	if s.keyCache != nil {
 		s.keyCache.forget(m.reach) // with an earlier time, expired rows exist again
 	}
@@ -78,8 +77,8 @@ func (s *timedCore) Resume(observed int64) {
 }
 
 // Outlived reports whether all rows have expired at the given observed time, both those in the backing store and those
-// restored so far. Call it before Restored. If it returns true, it does not matter that the broker has deleted the
-// changelog's oldest records: the store needs none of them.
+// restored so far. Call it before Restored. If it returns true, the store does not need the changelog's older records,
+// so it is no loss if the broker has deleted them.
 func (s *timedCore) Outlived(observed int64) (bool, error) {
 	k := s.clock.at(marks{observed: observed})
 	inBase, err := s.readMarks(nil)

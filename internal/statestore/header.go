@@ -36,7 +36,7 @@ type Header struct {
 	LastSum    uint64
 }
 
-// A header has version 2 only if it has a LastSum.
+// Append writes version 2 if the header has a LastSum, and otherwise version 1.
 const (
 	headerVersion     = 1
 	headerVersionLast = 2
@@ -46,10 +46,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Append appends the encoded header to dst. Strings are truncated to 65535 bytes, which no name in Kafka exceeds.
 //
-//	version byte | id [16]byte | partition int32 | position int64 | epoch int32 |
-//	applied at int64 | format int32 | cluster, changelog, kind, serdes: each
-//	length uint16 and bytes | in version 2: last offset int64, last sum uint64 |
-//	crc-32c of all before, uint32
+//	version byte | changelog id [16]byte | partition int32 | position int64 | epoch int32
+//	applied at int64 | format int32
+//	cluster | changelog | kind | serdes     each a uint16 length and the bytes
+//	last offset int64 | last sum uint64     only in version 2
+//	CRC-32C uint32                          of all preceding bytes
 //
 // Integers are big endian.
 func (h Header) Append(dst []byte) []byte {

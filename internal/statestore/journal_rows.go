@@ -12,13 +12,13 @@ import (
 	"github.com/millrace/millrace/internal/sys/bufpool"
 )
 
-// journalRows are the encoded rows that a join store has added since the last [Core.Seal] (see [journal]). Each row is
-// key | timestamp int64 | value. They are stored in pooled blocks, so that adding rows never copies earlier ones. After
-// a Seal, the blocks return to the pool.
+// journalRows are the encoded rows that a join's store has added since the last commit began (see [journal]). Each row
+// is its key, an int64 timestamp and its value. The rows are stored in pooled blocks, so that adding one never copies
+// earlier ones. At each commit, the blocks return to the pool.
 type journalRows struct {
 	recs   []journalRec
 	blocks []*[]byte // the length of each block covers just its rows
-	free   []byte    // empty; its capacity is the rest of the last block
+	free   []byte    // the unused rest of the last block, as a slice of length 0
 	held   int       // capacity of the blocks
 	recent int       // size of the last row added, even if that was before a commit
 }
@@ -34,7 +34,7 @@ func (r journalRec) size() int { return int(r.klen) + stampLen + int(r.vlen) }
 const (
 	journalAhead = 512       // bytes after the last row that are prefetched
 	journalRoom  = 1 << 10   // minimum free bytes in the last block before a Put
-	journalBlock = 128 << 10 // bytes of a block, unless the journal is shorter or its rows are long
+	journalBlock = 128 << 10 // usual bytes of a block; less in a short journal, and more for long rows
 )
 
 // available returns an empty slice in which to encode the next row. Its capacity suffices for a row like the last one.
@@ -50,8 +50,8 @@ func (j *journalRows) addBlock(need int) {
 	j.blocks, j.free, j.held = append(j.blocks, block), *block, j.held+cap(*block)
 }
 
-// add adds a row that the caller has appended to the slice from the method available. It needs unsafe to check whether
-// two possibly empty slices begin at the same address.
+// add adds a row. The caller has encoded it by appending to the result of [journalRows.available]. If that append has
+// reallocated, add copies the row into a block. It needs unsafe to compare the addresses of possibly empty slices.
 func (j *journalRows) add(row []byte, klen int) {
 	if unsafe.SliceData(row) != unsafe.SliceData(j.free) {
 		if cap(j.free) < len(row) {

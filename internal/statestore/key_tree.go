@@ -12,8 +12,8 @@ import (
 )
 
 // A keyTree is a B-tree of keys, for scans of a store's latest changes (core_order.go) or of all its rows
-// (core_live.go). It hides the library's generic type, which every package that uses a store would otherwise compile
-// again: see docs/internals/decisions/generics.md.
+// (core_live.go). It hides the library's generic type in an any. Otherwise every package that uses a store would
+// compile that type again: see docs/internals/decisions/generics.md.
 type keyTree struct{ hidden any } // a *dirtyTree
 
 type dirtyTree = btree.BTreeG[dirtyKey]
@@ -73,7 +73,7 @@ func (t *keyTree) walk(first dirtyKey, order Order, take func(dirtyKey) bool) {
 // A commonPrefix is a prefix that most keys of a set share. The 8 bytes after it decide most comparisons.
 type commonPrefix []byte
 
-// head maps keys to numbers, preserving their order. Different keys may get the same number.
+// head returns a number that sorts like the key, for fast comparisons. Different keys may get the same number.
 func (p commonPrefix) head(key []byte) uint64 {
 	switch d := bytes.Compare(key[:min(len(key), len(p))], p); {
 	case d < 0:

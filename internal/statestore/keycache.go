@@ -14,8 +14,8 @@ import (
 //
 // The cache knows which rows it lacks: for each key, it has all rows after a certain time. A lookup that starts after
 // that time reads neither write buffers nor backing store. If records arrive roughly in time order, that covers nearly
-// all lookups. The keys are in a young and an old [generation], and idle keys are evicted with the old one
-// (keycache_evicted.go).
+// all lookups. The keys are in two hash tables, the young and the old [generation]. Idle keys end up in the old one,
+// and are evicted when it is dropped (keycache_evicted.go).
 type keyRowCache struct {
 	young, old           *generation // the value of an entry is a keyRows
 	rowType, valueType   *slab.Type
@@ -23,21 +23,21 @@ type keyRowCache struct {
 	sessions             bool  // cachedRow.rest is the start of the session
 	numbered             bool  // cachedRow.rest is a sequence number, which is unique in the store
 	long                 longKeys
-	// bypassScans is how many of the coming scans read no rows into the cache. It applies to all keys, because the keys
-	// with over maxCopiedRows rows are too many to track.
+	// bypassScans counts down the scans that must not add rows to the cache, after a scan has found too many rows
+	// (keycache_scan.go). There is one count for all keys, since tracking each large key would take too much memory.
 	bypassScans int64
 	evictions
-	// discardedUpTo is the latest time of any row that was discarded before its commit. The changelog may still have
-	// such a row. So deleting a row up to this time always writes a tombstone, even if the row seems to be new.
+	// discardedUpTo is the latest time of any row whose commit was aborted. The changelog may still have such a row. So
+	// deleting a row up to this time always writes a tombstone, even if the row seems to be new.
 	discardedUpTo int64
 
 	// The remaining fields describe the open buffer: the rows that have changed since the last [Core.Seal]. Each such
-	// row also has an entry in the store's entry cache. Most of these entries are loose, which means that they are not
-	// in the entry cache's hash table, and only the key cache's row points to them (keycache_loose.go).
+	// row also has an entry in the store's other cache, the entry cache. Most of these entries are loose: they are not
+	// in that cache's hash table, and only the cachedRow points to them (keycache_loose.go).
 	indexed      int      // entries of core.dirty before this position are in the hash table
 	hashedUpTo   int64    // no entry in the hash table has a later time
 	free         []uint32 // loose entries whose rows were removed
-	needsIndex   bool     // cached rows may be gone, so their loose entries must go into the hash table
+	needsIndex   bool     // rows may have been evicted, so their loose entries must go into the hash table
 	hidden       bool     // the open buffer may have changes of rows that the key cache lacks
 	rotated      bool     // the old generation may have rows that the open buffer has changed
 	reuseEntries bool     // reuse the entry of a row that was put and removed within the open buffer
@@ -46,7 +46,7 @@ type keyRowCache struct {
 // keyRows holds the cached rows of one key.
 type keyRows struct {
 	since int64   // the list has all rows after this time, and no others
-	rows  rowList // in order of time and rest; the first ones may have expired
+	rows  rowList // sorted by the fields time and rest; the first rows may have expired
 	bytes int64   // this key's part of the key cache's youngBytes or oldBytes
 }
 
@@ -63,7 +63,7 @@ type cachedRow struct {
 	time, rest int64
 	timestamp  int64
 	vlen       uint32 // memory of the value outside the row
-	cell       uint32 // index + 1 of its entry in the open buffer; that entry may since have been reused
+	cell       uint32 // index + 1 of the row's entry in the entry cache; the entry may since have been reused
 }
 
 // value returns the value of a row that is in a list.
@@ -153,7 +153,7 @@ func (h *keyRowCache) addNew(hash uint64, key []byte) *keyRows {
 	return e.keyRows()
 }
 
-// noRows returns the rows of a key that has none after a time.
+// noRows returns an empty keyRows, for a key that has no rows after the given time.
 func (h *keyRowCache) noRows(since int64) keyRows {
 	return keyRows{since: since, rows: rowList{h.rowType.Make(0)}}
 }
@@ -176,7 +176,7 @@ type rowStatus struct {
 
 // seek returns the position of a row that is about to change.
 func (h *keyRowCache) seek(hash uint64, key []byte, time, rest int64) rowPosition {
-	if time <= h.unneededUpTo { // the change may exist only here, so no row may be dropped as unneeded
+	if time <= h.unneededUpTo { // this change may exist only in the cache, so stop dropping old rows as unneeded
 		h.unneededUpTo = never
 	}
 	g := h.find(hash, key)
@@ -207,9 +207,9 @@ func (h *keyRowCache) put(hash uint64, key []byte, r *cachedRow, v slab.Ref, flo
 	return !p.found
 }
 
-// set writes a row at the position that seek returned. The row must be later than floor. Old rows, which have expired
-// or which the operator no longer reads, are dropped only when their space is needed, since checking the oldest row
-// costs another CPU cache miss.
+// set writes a row at the position that seek returned. The row must be later than floor. Expired rows of the key are
+// dropped only when their space is needed, since checking for them costs another CPU cache miss. The same holds for
+// rows that the operator no longer reads.
 func (h *keyRowCache) set(p rowPosition, hash uint64, key []byte, r *cachedRow, v slab.Ref, floor, limit int64) {
 	g := p.held
 	if floor = max(floor, h.unneededUpTo); g == nil {
@@ -233,7 +233,7 @@ func (h *keyRowCache) set(p rowPosition, hash uint64, key []byte, r *cachedRow, 
 	most := limit / 4
 	if g.bytes > most {
 		g.drop(floor, 0)
-		most -= most / 8 // with less free space, nearly every insertion would move all other rows
+		most -= most / 8 // require an eighth to be free, or nearly every insertion would move all other rows
 	}
 	h.youngBytes += g.bytes - was
 	if g.bytes > most { // this key alone would evict all others
@@ -292,7 +292,7 @@ func (h *keyRowCache) peekFrom(hash uint64, key []byte, lo int64) (rowList, bool
 // caller has checked fitsKeyCache.
 func (h *keyRowCache) fill(hash uint64, key []byte, lo int64, rows rowList, limit int64) {
 	h.trim(limit)
-	h.times.DropNote(hash) // the note on the key's only evicted row would become outdated
+	h.times.DropNote(hash) // the note that identifies the key's only evicted row would become outdated
 	g, n := h.find(hash, key), rows.bytes()
 	if g == nil {
 		g = h.addNew(hash, key)

@@ -10,26 +10,26 @@ import (
 )
 
 // The key cache (keycache.go) holds the recent rows of each key. The window of a join or the gap of a session often
-// spans more rows than fit, so keys are evicted. Even then, most keys that are looked up have no uncached row: they are
-// new, or their join partner arrived a moment ago.
+// spans more rows than fit, so keys are evicted. Even then, most lookups need no evicted row: their key is new, or all
+// its rows arrived a moment ago.
 //
-// To recognize these keys, the cache remembers the time of each evicted key's newest row. An exact time takes 18 to 32
-// bytes, and an approximate one 2 bytes. Only lookups that reach back to that time read the write buffers and the
-// backing store. If the key has only one row, the cache also keeps a note, which is a number that identifies the row.
-// That row is then read by a point lookup, which unlike a scan skips the other tables on disk.
+// To recognize these lookups, the cache remembers the time of each evicted key's newest row. A lookup reads the write
+// buffers and the backing store only if it reaches back to that time. An exact time takes 18 to 32 bytes, and an
+// approximate one 2 bytes. If the key has only one row, the cache also keeps a note, which is a number that identifies
+// the row. That row is then read by a point lookup, which is cheaper than a scan.
 
 // evictions summarizes the keys that are not in the key cache.
 type evictions struct {
-	completeAfter int64        // an uncached key has no later row, unless the key is in the table below
+	completeAfter int64        // uncached keys have no rows after this time, except for the keys in the table below
 	times         latest.Table // by key hash, the time of the newest row and its note
 	timesLimit    int64        // the memory limit of that table, in bytes
-	// unneededUpTo is the time up to which the operator reads no rows, as of the last Seal. It is reset to the minimum
-	// time if such a row has changed since.
+	// unneededUpTo is the time up to which the operator no longer reads rows, as of the last commit. If one of these
+	// old rows changes, the field is reset to the minimum time.
 	unneededUpTo int64
 	askedFrom    int64 // earliest time that a lookup has asked for since the last eviction, or notAsked
 	askedLast    int64 // earliest time that the last cache miss asked for
 
-	unsurveyed int64 // rows up to this time are older than the cache, and await a survey (keycache_survey.go)
+	unsurveyed int64 // rows up to this time existed before the cache, so their keys are unknown (keycache_survey.go)
 	futile     int64 // number of scans of those rows that found nothing
 }
 
@@ -105,8 +105,8 @@ func (h *keyRowCache) note(time, rest int64) uint32 {
 	return 0
 }
 
-// shortRest converts the field rest of a [cachedRow] to a small number: the start of a session becomes its length.
-// Applying it again restores the original.
+// shortRest converts cachedRow.rest to a small number. For a session, that field is the start, and the result is the
+// session's length. shortRest is its own inverse.
 func (h *keyRowCache) shortRest(time, rest int64) int64 {
 	if h.sessions {
 		return time - rest
@@ -114,14 +114,14 @@ func (h *keyRowCache) shortRest(time, rest int64) int64 {
 	return rest
 }
 
-// recall reads the one uncached row of a key, if the key has only one after completeAfter. The argument newer has the
-// key's cached rows, which are those after the time since. The result is the recalled row followed by the cached rows,
-// or an empty list if the key needs a scan.
+// recall reads a key's evicted row by its note, if the key has only one uncached row. The last two arguments are the
+// time after which the key's rows are cached, and those rows. The result is the evicted row followed by the cached
+// rows, or an empty list if the key needs a scan.
 func (s *core) recall(hash uint64, key []byte, since int64, newer rowList) (rowList, error) {
 	h := s.keyCache
 	time, note := h.times.Of(hash)
-	// The note may belong to another key with the same hash. Without unique sequence numbers, it could then happen to
-	// match a row of this key, so it is not used if the key is cached.
+	// The note may belong to another key with the same hash. Unless sequence numbers are unique in the store, such a
+	// note could match a row of this key by chance. In that case, it is not trusted for a key that is cached.
 	if note == 0 || time != since || !h.numbered && h.find(hash, key) != nil {
 		return rowList{}, nil
 	}

@@ -9,17 +9,17 @@ import "github.com/millrace/millrace/internal/debug/invariant"
 // newest rows of a long key. A lookup of older rows reads just the time range that it needs, in pages of bounded size.
 
 const (
-	maxMoved       = 4 << 10 // maximum rows that an insertion moves; more would cost as much as a scan
+	maxMoved       = 4 << 10 // an insertion moves at most this many rows; moving more would cost as much as a scan
 	movesPerListed = 64      // moving this many rows costs as much as returning and processing one row
 	minPageBytes   = 1 << 20
-	scanBytes      = 256     // fixed cost of a lookup, as bytes of rows read in the same time
+	scanBytes      = 256     // the fixed cost of a lookup equals the cost of reading this many bytes of rows
 	maxLongKeys    = 1 << 10 // maximum number of long keys tracked
 )
 
 // longKeys tracks the long keys of a key cache.
 type longKeys struct {
-	// credit holds, by key hash, how many bytes the key's lookups may still read. Once the credit is used up, the next
-	// lookup tries again to cache the key's rows.
+	// credit holds, by key hash, how many more bytes the key's lookups read without caching them. Once the credit is
+	// used up, the next lookup tries again to cache the key's rows.
 	credit map[uint64]int64
 	listed int // the most rows that a recent lookup has returned
 }
@@ -44,9 +44,9 @@ func (l *longKeys) spend(hash uint64, bytes int64) {
 // list records how many rows a lookup of any key has returned.
 func (l *longKeys) list(rows int) { l.listed = max(rows, l.listed-1) }
 
-// shorten drops the older rows of a key, if an insertion at the given position would move too many rows. It reports
-// whether it did. If so, the new row is older than all cached rows, and is not cached either. Sessions are never
-// dropped, because a lookup needs all later sessions.
+// shorten drops the older rows of a key, if inserting a row at the given position would move too many rows. It reports
+// whether it did. If so, the row to be inserted is older than all remaining rows, and must not be cached. Sessions are
+// never dropped, because a lookup needs all later sessions.
 func (h *keyRowCache) shorten(hash uint64, g *keyRows, at int) bool {
 	last := g.rows.Len() - max(maxMoved, movesPerListed*h.long.listed) - 1
 	if last < at || h.sessions {

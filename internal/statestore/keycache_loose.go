@@ -83,9 +83,9 @@ func (s *core) rowEntry(p rowPosition, time int64, fresh bool) *entry {
 	if !p.known {
 		s.indexLoose()
 	}
-	// A new loose entry is safe if the row has no entry yet. The key cache points to no entry for it, and the
-	// conditions on the time and the old generation rule out one in a hash table. If entries are reused, the row must
-	// also be new: an entry that may be reused must not stand for a row that existed at the last Seal.
+	// A new loose entry is safe if the row has no entry yet. The key cache points to none. The checks of the time and
+	// of the old generation show that no hash table has one either. If entries are reused, the row must also be new,
+	// since reusing the entry of an existing row would lose its tombstone.
 	h := s.keyCache
 	if (fresh || p.found && !h.reuseEntries) && time > h.hashedUpTo && s.old.n == 0 {
 		return s.looseEntry()
@@ -134,8 +134,8 @@ func (s *core) looseEntry() *entry {
 	return e
 }
 
-// releaseEntry is called after an entry's row was removed from the key cache, which leaves a loose entry unreachable.
-// It frees that entry for reuse, or adds it to the hash table.
+// releaseEntry is called after an entry's row was removed from the key cache. A loose entry would now be unreachable,
+// so releaseEntry either frees it for reuse, or adds it to the hash table.
 func (s *core) releaseEntry(e *entry, time int64) {
 	switch h := s.keyCache; {
 	case e.state&cellLoose == 0:

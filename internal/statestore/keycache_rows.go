@@ -85,8 +85,8 @@ func (s *core) reach() int64 {
 	return s.clock.now.reach
 }
 
-// updateKeyCache applies a change of c to the key cache. It is called before markDirty, so it can tell whether this is
-// the first change of c since the last Seal.
+// updateKeyCache applies a change of c to the key cache. Call it before markDirty, so that it can tell whether c has
+// already changed since the last commit began.
 func (s *core) updateKeyCache(c *entry) {
 	row := s.young.key(c)
 	rows := s.clock.rows
@@ -137,7 +137,7 @@ func (s *core) cellFromKeyCache(hash uint64) *entry {
 
 // cachedRows returns the rows of an encoded key from time lo up to the returned time. That time is at least hi, unless
 // the rows are too many to return at once (keycache_long.go). The rows are valid until the next call on the store. Rows
-// that the key cache lacks are read by a scan, whose key ranges the function upTo returns.
+// that the key cache lacks are read by a scan, and the callback returns the key ranges for that scan.
 func (s *core) cachedRows(key []byte, lo, hi int64, upTo func(hi int64) (span, error)) (rows rowList, end int64, err error) {
 	if s.keyCache == nil {
 		return s.readRows(key, lo, hi, upTo)
@@ -155,8 +155,8 @@ func (s *core) cachedRows(key []byte, lo, hi int64, upTo func(hi int64) (span, e
 	return s.missingRows(hash, key, lo, hi, since, newer, upTo)
 }
 
-// missingRows does the work of cachedRows if the cache has only the key's rows after the time since. Those rows are in
-// the argument newer.
+// missingRows does the work of cachedRows if the key's older rows are not cached. The argument since is the time after
+// which its rows are cached, and the list has those rows.
 func (s *core) missingRows(hash uint64, key []byte, lo, hi, since int64, newer rowList, upTo func(hi int64) (span, error)) (rowList, int64, error) {
 	h := s.keyCache
 	h.askedLast = lo

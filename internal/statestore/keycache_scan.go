@@ -15,13 +15,13 @@ import (
 const (
 	maxCopiedRows  = 256     // maximum rows that a scan copies from the key cache, or reads into it
 	maxCopiedBytes = 1 << 20 // maximum bytes of the values that it reads
-	bypassScans    = 64      // scans that read nothing into the cache after one has exceeded these limits
+	bypassScans    = 64      // after a scan exceeds these limits, this many scans add no rows to the cache
 )
 
 var errMany = errors.New("too many rows to read at once")
 
 // fewRows is like cachedRows, but returns false if there are many rows, or after an error. The caller then opens a
-// regular scan, which reports that error. The function upTo returns the key ranges to scan for the times from lo to hi.
+// regular scan, which reports that error. The callback returns the key ranges to scan for the times from lo to hi.
 func (s *core) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, error)) (rowList, bool) {
 	h := s.keyCache
 	if h == nil || s.fold != nil {
@@ -43,8 +43,8 @@ func (s *core) fewRows(key []byte, lo, hi int64, upTo func(lo, hi int64) (span, 
 	return rows, err == nil && end >= hi
 }
 
-// copyCached opens a scan over a copy of a key's cached rows that have a time in [from, to]. It skips the rows whose
-// field rest (see [cachedRow]) exceeds maxRest. It returns nil if fewRows fails, or if there are many rows.
+// copyCached opens a scan over a copy of a key's cached rows that have a time in [from, to]. It skips the rows in which
+// cachedRow.rest exceeds maxRest. It returns nil if fewRows fails, or if there are many rows.
 func (s *core) copyCached(key []byte, from, to, maxRest int64, o Order, upTo func(lo, hi int64) (span, error)) *rowScan {
 	if s.keyCache == nil || s.ensureClock() != nil {
 		return nil

@@ -6,14 +6,13 @@ package statestore
 // (keycache_evicted.go). So it can usually tell that a key has no row in a time range, without scanning the backing
 // store.
 //
-// A store that is opened with existing rows has no such times for them, so any key might have one of those rows. Until
-// the rows have left the join window, the first lookup of each key must scan the backing store, and for a new key that
-// scan is futile: it finds nothing. Once the futile scans have cost about as much as reading all rows once, the store
-// does read them all. This pass is the survey. It records the time of each key's newest row, just as eviction does, so
-// that later lookups of new keys need no scan.
+// When a store is opened with existing rows, it has no such times for them. So the first lookup of each key must scan
+// the backing store, until those rows are too old to be looked up. For a new key that scan is futile: it finds nothing.
+// Once futile scans have cost about as much as reading all rows, the store reads all rows once. This pass is the
+// survey. It records the time of each key's newest row, so that later lookups of new keys need no scan.
 
 const (
-	surveyRowsPerScan = 32   // surveyed rows that cost as much as one scan
+	surveyRowsPerScan = 32   // a survey reads this many rows in the time of one futile scan
 	surveyEvery       = 1024 // futile scans between two checks of the size of the backing store
 	// The survey blocks the worker, so it gives up after this many rows or bytes.
 	surveyRows, surveyBytes = 2 << 20, 256 << 20

@@ -38,8 +38,8 @@ func (*KeyValueStore[K, V]) on(c Core) Store {
 // Name implements [Store].
 func (s *KeyValueStore[K, V]) Name() string { return s.c.name }
 
-// Cell returns the cache entry of key. If key is not in the cache, its value is read from the write buffers and the
-// backing store. Cell allocates nothing for a key in the cache. The cell is valid until the next call on the store.
+// Cell returns the cell of key, which holds its value in the cache. On a cache miss, the value is read from the write
+// buffers and the backing store. A hit allocates nothing. The cell is valid until the next call on the store.
 func (s *KeyValueStore[K, V]) Cell(key K) (*Cell[V], error) {
 	e, err := s.c.cellOf(s.keys.encode(key))
 	return cellAt[V](e), err
@@ -58,7 +58,7 @@ func (s *KeyValueStore[K, V]) Unset(c *Cell[V], timestamp int64) {
 }
 
 // OldOf returns the value that the key of c had at the last Seal, when the open buffer began. For an unchanged key that
-// is the value of c. c stays valid.
+// is the current value. The call does not invalidate c.
 func (s *KeyValueStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
 	return *slab.As[V](old), timestamp, ok, err
@@ -85,15 +85,15 @@ func (s *KeyValueStore[K, V]) Delete(key K, timestamp int64) error {
 	return s.c.removeKey(s.c.seek(s.keys.encode(key)), timestamp, false)
 }
 
-// EachDirty calls fn for each key that the open buffer has changed, in order of the first change, until fn fails. c is
-// valid during the call. fn must call no method of the store except OldOf.
+// EachDirty calls fn for each key that the open buffer has changed, in order of the first change, until fn fails. The
+// cell is valid only during that call, and fn must call no method of the store except OldOf.
 func (s *KeyValueStore[K, V]) EachDirty(fn func(key K, c *Cell[V]) error) error {
 	return s.c.EachDirty(&s.keys.key, func(e *entry) error { return fn(s.keys.key, cellAt[V](e)) })
 }
 
-// ExpectChurn is a hint that keys are short-lived. A removed key then leaves the cache soon, unless it has been set
-// again after an earlier removal. EachDirty may skip keys that were both added and removed since the last commit. Call
-// it before the first change.
+// ExpectChurn is a hint that keys are short-lived, so the cache soon forgets a removed key. It still remembers keys
+// that have come back after an earlier removal. EachDirty may then skip keys that were both added and removed since the
+// last commit. Call ExpectChurn before the first change.
 func (s *KeyValueStore[K, V]) ExpectChurn() { s.c.ExpectChurn() }
 
 // ExpectScans is a hint that the user may scan the store. If scans skip many deleted keys, the store then keeps its rows in a
@@ -120,7 +120,7 @@ func (s *KeyValueStore[K, V]) NewCell(key K) (*Cell[V], error) {
 // Bookmark finds nothing.
 type Bookmark struct {
 	rotations uint64
-	end       uint32 // index of the entry + 1
+	end       uint32 // index of the cell + 1
 }
 
 // Bookmark returns the bookmark of c, which Cell returned.

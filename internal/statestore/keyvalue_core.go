@@ -49,8 +49,8 @@ func (s *KeyValueCore) Serdes() string { return s.keys.name + "," + s.values.nam
 func (s *KeyValueCore) KeyOrder() keyorder.Encoding { return s.keyOrder() }
 
 // Reserve reserves memory for an index that the caller keeps next to the store. The argument is the index's total size,
-// which counts as part of the store's cache. If it exceeds the store's share of memory, Reserve reserves nothing and
-// returns false.
+// which counts as part of the store's cache. If the index does not fit in the store's share of memory, Reserve reserves
+// nothing and returns false.
 func (s *KeyValueCore) Reserve(bytes int64) bool {
 	ok := bytes <= s.share.Beside(s.opt.CacheBytes)
 	if v := &s.packedView; ok && v.rows != nil && bytes > s.share.Room(s.opt.CacheBytes, 0)-v.bytes() {

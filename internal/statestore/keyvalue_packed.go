@@ -24,7 +24,7 @@ type packedView struct {
 // markedRows are packed rows with the keys that have changed since their scan began.
 type markedRows struct {
 	packed
-	early    bool            // the rows were packed as they were written, before any lookup needed them
+	early    bool            // the rows come from PackEarly, and not from a scan
 	expected int64           // the backing store's estimate of the number of rows
 	marks    []atomic.Uint32 // one bit for each bucket of hashes, set if a key in it has changed
 	marked   int64           // bits that are set
@@ -32,14 +32,14 @@ type markedRows struct {
 
 const (
 	viewSteps      = 64 // scan steps per call of PackView
-	viewMarkBits   = 8  // per row
+	viewMarkBits   = 8  // size of markedRows.marks, in bits per row
 	viewStaleShare = 16 // the rows are packed again once one in this many has changed
 	viewRowsPerGet = 8  // rows that a scan reads in the time of one lookup
 )
 
-// PackEarly makes an empty store pack the rows that it writes to its backing store, and reports whether it will. The
-// next call of [KeyValueCore.PackView] then only publishes them. They are dropped if [KeyValueCore.Reserve] needs their
-// memory, or if a row does not fit.
+// PackEarly makes an empty store copy its rows into memory as it writes them to the backing store, and reports whether
+// it will. The next call of [KeyValueCore.PackView] then needs no scan. The copy is dropped if a row does not fit, or
+// if [KeyValueCore.Reserve] needs its memory.
 func (s *KeyValueCore) PackEarly() bool {
 	if s.packing.entryBytes == 0 || !s.emptyBase() {
 		return false
@@ -51,8 +51,8 @@ func (s *KeyValueCore) PackEarly() bool {
 // PackView copies the committed rows into memory for [RawView.Packed], for a store whose readers often call
 // [RawView.Get]. It does so only if the rows fit in maxBytes and in the store's share of memory. It copies about
 // 250,000 rows per call, and returns true while more calls are needed. A later call packs the rows again if many have
-// changed and Get has been called often since. If the backing store fails, there are no packed rows, and its next read
-// or write returns the error.
+// changed and Get has been called often since. If the scan fails, PackView keeps no rows, and leaves it to the next
+// read or write to report the error.
 func (s *KeyValueCore) PackView(maxBytes int64) (more bool) {
 	defer s.memory()
 	if s.packedView.filling {
@@ -63,8 +63,8 @@ func (s *KeyValueCore) PackView(maxBytes int64) (more bool) {
 	return s.beginView(maxBytes) && s.scanView(maxBytes)
 }
 
-// Packed is [RawView.Get] for the rows of [KeyValueCore.PackView]. known is false if the caller must use Get. The
-// caller must not modify value.
+// Packed is [RawView.Get] for the rows of [KeyValueCore.PackView]. If the last result is false, the caller must use Get
+// instead. The caller must not modify the value.
 func (v RawView) Packed(key []byte) (value []byte, timestamp int64, ok, known bool) {
 	rows := v.stack.packedView.ready.Load()
 	if rows == nil {

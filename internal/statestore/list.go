@@ -19,8 +19,8 @@ const KindList = "list"
 // A ListStore holds a list of values for each key, each value with a timestamp. Values are added at the end and dropped
 // from the front. Neither the caller nor a reader may modify a value after it is stored. It belongs to one worker.
 //
-// Each value of a list is a row, and these rows are numbered from 1. One more row after them holds the numbers at which
-// the list begins and ends. Append, DropFront and Len read only that row. An empty list has no rows.
+// Each value of a list is a row, and these rows are numbered from 1. One extra row holds the ends of the list: its
+// range of row numbers. Append, DropFront and Len read only that row. An empty list has no rows.
 type ListStore[K, V any] struct {
 	c    *listCore
 	keys typedKeys[K]
@@ -236,7 +236,7 @@ func (s *ListStore[K, V]) EachKey(fn func(key K, n int) error) error {
 	return sc.err
 }
 
-// ends returns the cell with the ends of the list of key, and makes it the current list.
+// ends makes the list of key the current list, and returns the cell of the row that holds its ends.
 func (s *ListStore[K, V]) ends(key K) (*Cell[listRow[V]], error) {
 	b, err := s.keys.encode(key)
 	if err != nil {

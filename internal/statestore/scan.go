@@ -65,12 +65,12 @@ func (sc *Scan[K, V]) Seq() iter.Seq2[K, V] {
 // timedScan is the common part of the scans of windows and sessions.
 type timedScan struct {
 	store      *timedCore
-	time, rest int64 // of the row, as in [rowLayout]
+	time, rest int64 // the row's window start or session end, and its tiebreaker: see [rowLayout]
 	started    bool
 }
 
-// next advances the given scan, and returns the encoded key of the new row. The result same is true if the previous row
-// had that key too.
+// next advances the given scan, and returns the encoded key of the new row. The second result is true if the previous
+// row had the same key.
 func (t *timedScan) next(rows *rowScan) (key []byte, same, ok bool) {
 	if r := rows.nextCached(); r != nil {
 		t.time, t.rest, same, t.started = r.time, r.rest, t.started, true

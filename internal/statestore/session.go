@@ -68,16 +68,16 @@ func (s *SessionStore[K, V]) Unset(c *Cell[V], timestamp int64) bool {
 	return s.c.remove((*entry)(&c.cellHead), timestamp)
 }
 
-// OldOf returns the value that the row of c had at the last [Core.Seal], which began the last commit. For an unchanged
-// row that is the value of c. c stays valid.
+// OldOf returns the value that the row of c had when the last commit began ([Core.Seal]). For an unchanged row that is
+// the current value. The call does not invalidate c.
 func (s *SessionStore[K, V]) OldOf(c *Cell[V]) (v V, timestamp int64, ok bool, err error) {
 	old, timestamp, ok, err := s.c.oldOf((*entry)(&c.cellHead))
 	return *slab.As[V](old), timestamp, ok, err
 }
 
-// Cell returns the cache entry of a session. If the session is not in the cache, its value is read from the write
-// buffers and the backing store. The cell is valid until the next call on the store. The cell of an expired session is
-// empty, and Set rejects it.
+// Cell returns the cell of a session, which holds its value in the cache. On a cache miss, the value is read from the
+// write buffers and the backing store. The cell is valid until the next call on the store. The cell of an expired
+// session is empty, and Set rejects it.
 func (s *SessionStore[K, V]) Cell(key K, start, end int64) (*Cell[V], error) {
 	k, err := s.keys.encode(key)
 	e, err := s.c.cellOf(k, err, start, end)
@@ -106,8 +106,8 @@ func (s *SessionStore[K, V]) Remove(key K, start, end, timestamp int64) (bool, e
 }
 
 // EachDirty calls fn for each session that has changed since the last Seal, in order of the first change, until fn
-// fails. It includes sessions that have expired after their change. c is valid during the call. fn must call no method
-// of the store except OldOf.
+// fails. It includes sessions that have expired after their change. The cell is valid only during that call, and fn
+// must call no method of the store except OldOf.
 func (s *SessionStore[K, V]) EachDirty(fn func(key K, start, end int64, c *Cell[V]) error) error {
 	return s.c.eachDirtyRow(func(k []byte, end, start int64, e *entry) error {
 		key, err := s.keys.decode(k)
@@ -124,8 +124,8 @@ func (s *SessionStore[K, V]) Released(t int64) { s.c.Released(t) }
 // NextRelease is [WindowStore.NextRelease].
 func (s *SessionStore[K, V]) NextRelease() int64 { return s.c.NextRelease() }
 
-// Await registers a new session of key, so that Release finds it. Call it with the session's start, if the session does
-// not merge with another. Release finds the session however long it grows. Await is for stores with UntilReleased.
+// Await registers a new session of key, so that Release finds it when it ends, however long it grows. Call it with the
+// start of each session that does not merge with an existing one. It is for stores with the option UntilReleased.
 func (s *SessionStore[K, V]) Await(key K, at int64) error {
 	k, err := s.keys.encode(key)
 	return s.c.await(k, err, at)

@@ -10,8 +10,8 @@ import (
 )
 
 // FindSessions scans the sessions of key that end at earliestEnd or later and start at latestStart or earlier, in order
-// of end, then start. To find the sessions that a record at time t merges, pass t-gap and t+gap. The scan sees the
-// store as it is at this call, including uncommitted changes. It must be closed unless it is read to its end.
+// of end, then start. To find the sessions that a record at time t joins together, pass t-gap and t+gap. The scan sees
+// the store as it is at this call, including uncommitted changes. It must be closed unless it is read to its end.
 func (s *SessionStore[K, V]) FindSessions(key K, earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return s.scan(s.c.findKey(s.keys.only(key), earliestEnd, latestStart, o))
 }
@@ -55,8 +55,8 @@ func (s *SessionStore[K, V]) All(o Order) *SessionScan[K, V] {
 // Committed returns the committed view. It is safe for concurrent use.
 func (s *SessionStore[K, V]) Committed() SessionView[K, V] { return SessionView[K, V]{s} }
 
-// A SessionView reads the committed data of a session store, with the observed time of that commit. It takes no lock,
-// and is safe for concurrent use alongside the worker.
+// A SessionView reads a session store as of its last commit. It takes no lock, and other goroutines may use it while
+// the store's worker runs.
 type SessionView[K, V any] struct {
 	s *SessionStore[K, V] // only its immutable fields and stack.view are read
 }

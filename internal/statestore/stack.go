@@ -25,15 +25,15 @@ type stack struct {
 	cachedBuffers int            // lookups skip this many newest buffers, because their keys are all cached
 	commits       []commit       // one for each committed buffer
 	maxCommitted  int            // at this number of committed buffers, some are merged
-	keepNewer     bool           // write only the older half; most newer rows are deleted or expire first
+	keepNewer     bool           // write only the older half of the committed buffers: see freeMemory
 	header        Header         // of the last commit
 	headerPending bool           // the backing store does not have that header yet
 	bufferBytes   int64          // memory of all write buffers
 	laggingBytes  int64          // memory of the committed buffers, except the last batch of a restore
 	prunedBefore  []byte         // rows before this key were removed from the backing store since it was opened
 	writtenUpTo   int64          // if rows expire, no row of the backing store has a later time
-	baseReads     int            // lookups that went to the backing store or its filter since it was last written
-	cold          bool           // such lookups were frequent, so the state is larger than the cache
+	baseReads     int            // lookups that missed the write buffers, since the backing store was last written
+	cold          bool           // baseReads was high before the last write: the state is larger than the cache
 	lookups       int64          // all lookups of single keys, including cache hits
 	scans         int            // ranges that the worker has scanned since the last commit
 	packed        packed
@@ -59,7 +59,7 @@ type committedBuffers struct {
 // A commit describes a committed write buffer that has not been written yet.
 type commit struct {
 	header Header // of the last commit that the write buffer includes
-	logged int64  // bytes in the changelog; a merged buffer has fewer
+	logged int64  // bytes that these commits wrote to the changelog; a merged buffer is smaller
 }
 
 // The limits on the number of committed buffers. An uncached key is looked up in each of them. A store with a key cache
@@ -77,8 +77,8 @@ func (s *stack) init(name string, base BackingStore, opt Options) {
 
 func (s *stack) hash(key []byte) uint64 { return s.seed.Sum(key) }
 
-// uncachedBuffers returns the buffers that may have a key which is not cached. As long as nothing has been evicted,
-// there are none.
+// uncachedBuffers returns the buffers that a lookup must search after a cache miss. As long as the cache has evicted
+// nothing, there are none.
 func (s *stack) uncachedBuffers() []*WriteBuffer { return s.buffers[:len(s.buffers)-s.cachedBuffers] }
 
 // lookup appends the timestamp and value of key to dst, from the given buffers or the backing store. The list must
@@ -204,12 +204,11 @@ func (s *stack) committedView() committedBuffers {
 	return committedBuffers{}
 }
 
-// openCommitted opens iterators that see exactly one commit. It calls the function open, and retries if the view has
-// changed meanwhile. Before each retry it calls the function drop, to close the iterators. It is safe for concurrent
-// use.
+// openCommitted opens iterators that see exactly one commit. The first callback opens them. If the view has changed
+// meanwhile, the second callback closes them, and openCommitted tries again. It is safe for concurrent use.
 //
-// The worker writes buffers to the backing store, and then drops them from the view. So if the view is unchanged, the
-// backing store has no change that is newer than the view's buffers. Otherwise it may have a later commit than they do.
+// The retry is needed because the worker may meanwhile have written a later commit to the backing store. Such a write
+// is always preceded by a change of the view.
 func (s *stack) openCommitted(open func(committedBuffers) error, drop func() error) error {
 	for {
 		seen := s.view.Load()

@@ -13,20 +13,20 @@ import (
 // have, such as new order ids or join keys without a match. Without it, such a lookup checks the separate filter of
 // every table on disk.
 //
-// A store builds the filter once many lookups find nothing. It scans the backing store in short steps, each of which
-// costs about as much as the futile lookups since the last step. So starting a task needs no scan, and the filter need
-// not be persisted. Written keys are added. Deleted and expired keys stay, until the filter is too full and is rebuilt.
-// If the first write to a backing store is large, the filter is built from that write, without a scan.
+// A store builds the filter once many lookups are futile, that is, find nothing. It scans the backing store in short
+// steps, each of which costs about as much as the futile lookups since the last step. So starting a task needs no scan,
+// and the filter need not be persisted. Written keys are added. Deleted and expired keys stay, until the filter is too
+// full and is rebuilt.
 type keyFilter struct {
 	bits      *bloom.Filter // nil: there is none
 	complete  bool          // the filter has all keys of the backing store
 	unscanned []byte        // an incomplete filter has the keys below this one
 	scanned   int64         // keys scanned so far
 	minKeys   int64         // lower bound on the number of keys, after the backing store's estimate proved too low
-	rest      int64         // steps to wait before counting the keys again, which may visit every table
-	onTrial   bool          // built from the first write, and not yet shown to be needed
+	rest      int64         // steps to wait before the next estimate of the number of keys, which is expensive
+	onTrial   bool          // built by filterBefore, and not yet shown to be needed
 
-	lookups, absent int64 // lookups since the last step that missed the buffers, and those that found nothing
+	lookups, absent int64 // lookups in the backing store since the last step, and the futile ones among them
 }
 
 const (
@@ -35,10 +35,10 @@ const (
 	filterStepBytes = 256 << 10           // bytes of rows after which a step ends early
 	filterFromKeys  = 16 << 10            // with fewer keys, the backing store is fast enough
 	filterFromShare = 8                   // a filter is built if at least one in this many lookups finds nothing
-	filterIdle      = 256 << 10           // it is dropped after this many lookups without a step
+	filterIdle      = 256 << 10           // a filter is dropped after this many lookups without a step
 
 	filterRoomyBits, filterLeastBits = 64, 6    // preferred and minimum bits per key of a new filter
-	filterGrowsAt, filterCrowdedAt   = 0.4, 0.7 // fill ratios that cause a rebuild, with and without room to grow
+	filterGrowsAt, filterCrowdedAt   = 0.4, 0.7 // fill ratios for a rebuild, if the filter can and cannot grow
 )
 
 // lacks reports that the backing store certainly does not have the key.
@@ -78,9 +78,9 @@ func (s *stack) stepFilter() {
 	}
 }
 
-// filterBefore is called before a write of the given number of rows. If the backing store is empty and many of the rows
-// were looked up, it creates the filter on trial. The next large write drops that filter unless lookups have needed it.
-// They do not need it if keys come in ascending order (stack_top.go).
+// filterBefore is called before a write of the given number of rows. If the backing store is empty and has had many
+// lookups, it creates the filter now, which needs no scan. That filter is on trial: the next large write drops it,
+// unless lookups have needed it. They will not if keys come in ascending order (stack_top.go).
 func (s *stack) filterBefore(rows int64) {
 	switch f := &s.filter; {
 	case f.onTrial && rows >= filterFromKeys:

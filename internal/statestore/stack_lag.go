@@ -50,8 +50,8 @@ func (s *stack) mergeScanned() {
 	}
 }
 
-// dropExpired frees the oldest committed buffers if all their rows have expired. It replaces them by one buffer that
-// has only their time metadata and their header.
+// dropExpired frees the oldest committed buffers if all their rows have expired. It replaces them by one buffer without
+// rows, which keeps the store's time metadata and the changelog position.
 func (s *stack) dropExpired() {
 	if s.committed == 0 || s.loading != nil {
 		return
@@ -86,8 +86,8 @@ func (s *stack) mergeStart() int {
 }
 
 // freeMemory merges the committed buffers if that brings them below three quarters of limit, and otherwise writes them
-// to the backing store. If s.keepNewer is set, it leaves the newer half of the buffers alone. Their rows may still
-// expire or be deleted, and then need never be written.
+// to the backing store. If s.keepNewer is set, it handles only the older half of the buffers, because the rows of the
+// newer half may be deleted or expire before they have to be written.
 func (s *stack) freeMemory(limit int64) error {
 	if err := s.waitLoaded(); err != nil {
 		return err
@@ -113,9 +113,9 @@ func (s *stack) apply() error {
 	return s.write(s.merge(0, s.committed))
 }
 
-// merge returns the last change of each key in the committed buffers [from, to). It skips rows that have expired as of
-// the last commit, even if these buffers belong to earlier commits. That is safe after a crash, because the restore
-// replays the later commits, and the rows then count as expired again.
+// merge returns the last change of each key in the committed buffers [from, to). It skips the rows that have expired as
+// of the last commit, even if the buffers belong to earlier commits. A crash cannot make these rows needed again,
+// because the restore replays the changelog up to the last commit.
 func (s *stack) merge(from, to int) *merged {
 	gone := func([]byte) bool { return false }
 	if s.committed > 0 && s.buffers[s.committed-1].rows != nil {
@@ -186,8 +186,8 @@ func (s *stack) write(m *merged) error {
 	return nil
 }
 
-// applyAndPrune applies w to the backing store, and in the same step removes the rows whose keys are less than the key
-// keep. Both w and keep may be nil.
+// applyAndPrune applies w to the backing store, and in the same step removes all rows whose keys sort before the last
+// argument. Both w and that argument may be nil.
 func (s *stack) applyAndPrune(w *Writes, h Header, keep []byte) error {
 	if bytes.Compare(keep, s.prunedBefore) > 0 {
 		w = cmp.Or(w, &Writes{})

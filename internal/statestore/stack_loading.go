@@ -16,7 +16,7 @@ type loading struct {
 	err    error         // valid once done is closed
 }
 
-// minLoading is a divisor. A batch that is smaller than RestoreBytes / minLoading is loaded synchronously.
+// A batch that is smaller than RestoreBytes / minLoading is loaded synchronously.
 const minLoading = 16
 
 // addRestored takes the last batch of a restore. The batch is loaded in the background once no other store is being

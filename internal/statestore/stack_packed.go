@@ -12,12 +12,12 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// A packed is an in-memory copy of the encoded rows of a backing store on disk. It takes most of the memory of the
-// store's cache of decoded entries, and holds up to twice as many rows in it. A lookup in it costs a tenth of a read of
-// the backing store, plus the decoding.
+// A packed holds the packed rows of a store: an in-memory copy of the encoded rows of its backing store. They take over
+// most of the memory of the entry cache, which holds decoded values, and up to twice as many rows fit. A lookup of a
+// packed row costs a tenth of a read of the backing store, plus the decoding.
 //
-// It is filled by a scan that runs in steps between reads, and later writes to the backing store update it. Nothing is
-// evicted: rows that do not fit are left out. stack_packing.go decides when a store has one.
+// A scan of the backing store fills the copy in steps, and later writes update it. Nothing is evicted: rows that do not
+// fit are left out. stack_packing.go decides when a store has packed rows.
 type packed struct {
 	rows      *pack.Table // nil: there are none
 	scanning  bool
@@ -27,7 +27,7 @@ type packed struct {
 	scanned, scannedBytes int64 // rows scanned so far, and the bytes of their keys and values
 
 	written int64            // rows written to the backing store since the scan began
-	lookups int              // lookups that have reached the packed rows
+	lookups int              // lookups that missed the cache and searched the packed rows
 	inUse   distinct.Counter // counts their distinct keys
 }
 
@@ -35,10 +35,10 @@ const (
 	packStepRows  = 4 << 10 // rows per step of the scan
 	packStepBytes = 4 << 20 // bytes after which a step ends early
 
-	// While a store has packed rows, only one in this many lookups adds its row to the cache of decoded entries. The
-	// numbers are primes, so that a cyclic access pattern rarely aligns with them.
+	// While a store has packed rows, only one in this many lookups adds its row to the entry cache. The numbers are
+	// primes, so that a cyclic access pattern rarely aligns with them.
 	packAdmitsOneOf       = 17
-	packAdmitsOneCopiedOf = 257 // applies if decoding a value only copies it
+	packAdmitsOneCopiedOf = 257 // the same, for values that are decoded by a plain copy
 )
 
 // complete reports whether all rows of the backing store are packed.
@@ -113,9 +113,9 @@ func (s *stack) lagBesidePack(usual int64) int64 {
 	return min(usual, max(room-s.packedBytes(), room/8))
 }
 
-// passesCache reports whether the next read-only lookup should bypass the entry cache. With packed rows, adding one
-// entry and evicting another costs more than most entries save. A hot row is looked up so often that it soon enters the
-// cache anyway.
+// passesCache reports whether the next read-only lookup should bypass the entry cache. With packed rows most lookups
+// do, because adding an entry and evicting another usually costs more than it saves. A hot row is looked up so often
+// that it soon enters the cache anyway.
 func (s *stack) passesCache() bool {
 	switch {
 	case s.packed.rows == nil:

@@ -8,8 +8,9 @@ import (
 )
 
 // A packing decides when a key-value store packs its rows, that is, keeps an in-memory copy of their encoded form (see
-// [packed]). The store tries packing once that would cost less than its reads of the backing store, and at least half
-// of the rows fit. It stops if too many reads remain, or if the cache of decoded entries could hold all keys in use.
+// [packed]). The store tries packing if it would save time on reads of the backing store, and at least half of the rows
+// fit. It stops if lookups still often read the backing store, or if all keys in use would fit in the cache of decoded
+// values.
 type packing struct {
 	entryBytes int64 // size of a decoded row in the cache; 0: the store never packs
 	outside    bool  // values take memory outside their entries
@@ -20,7 +21,7 @@ type packing struct {
 
 	began        int64   // the value of stack.lookups when the current try began
 	decodedBytes int64   // size of an average decoded row at that time
-	maxReads     float64 // reads per lookup up to which packing pays off
+	maxReads     float64 // packing pays off while the reads of the backing store per lookup stay below this
 }
 
 // A packPeriod is the interval between two decisions. It counts the reads of the backing store that find a row.
@@ -31,16 +32,16 @@ type packPeriod struct {
 }
 
 const (
-	packPeriodReads = 4 << 10 // reads after which a store decides again
-	packStepReads   = 128     // reads after which the scan takes a step
+	packPeriodReads = 4 << 10 // length of a period, in reads of the backing store
+	packStepReads   = 128     // reads between two steps of the scan that packs the rows
 	packUsualRow    = 1 << 10 // longer rows are not packed, since they take about as much memory as decoded ones
-	packSample      = 4       // the keys in use are counted during this many lookups per packed row
-	packRest        = 16      // reads per packed row before packing is tried again
+	packSample      = 4       // distinct keys are counted over packSample * (number of packed rows) lookups
+	packRest        = 16      // after a failed try, the next waits for packRest * (number of packed rows) reads
 
 	// Approximate costs in ns of reading a row from the backing store, reading a packed row, and decoding one byte.
 	baseCost, packedCost, decodeCost = 2500, 200, 5
-	// The extra cost that packing adds to a written row, as a fraction of a read of the backing store. Packed rows
-	// leave little memory for write buffers, so the backing store compacts more often.
+	// With packing, each written row costs an extra writeCost reads of the backing store. The reason is that packed
+	// rows leave little memory for write buffers, so the backing store compacts more often.
 	writeCost = 0.4
 )
 
@@ -101,7 +102,7 @@ func (s *stack) tryPacking() {
 	if k.decodes {
 		decoding = decodeCost * float64(body-stampLen)
 	}
-	reads, cost := k.period.readsPer(s.lookups), (packedCost+decoding)/(baseCost+decoding) // per lookup, in reads of the backing store
+	reads, cost := k.period.readsPer(s.lookups), (packedCost+decoding)/(baseCost+decoding) // in backing store reads per lookup
 	if reads < 1.5*cost {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 type keyBound struct {
 	key    []byte
 	empty  bool  // the backing store has no key
-	passed int64 // lookups that the bound has saved
+	passed int64 // lookups that needed no read, because their key was above the bound
 	known  bool  // false until the first lookup, and again after a restore has written rows
 }
 

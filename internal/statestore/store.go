@@ -20,7 +20,7 @@ type Store interface {
 // CoreOf returns the core of s.
 func CoreOf(s Store) Core { return s.core() }
 
-// Bind attaches a value to the core of s: the form of s that package state gives to users. It returns that core.
+// Bind attaches the public wrapper of s, which package state gives to users, to the [Core] of s. It returns that Core.
 func Bind(s Store, public any) Core {
 	c := s.core()
 	*c.bound() = public
@@ -75,9 +75,9 @@ type Core interface {
 	// Seal freezes the open buffer: it encodes each changed key once, and returns the result, or nil if nothing
 	// changed. Values stay decoded in the cache. After an error, the open buffer is unchanged.
 	Seal() (*WriteBuffer, error)
-	// Commit reports that the changelog has acknowledged l, the oldest uncommitted buffer, up to h.Position. The store
-	// writes l and h to the backing store, possibly later and merged with other buffers. l may be nil, which only
-	// advances the header.
+	// Commit reports that the changelog has acknowledged the buffer l, up to h.Position. It must be the oldest
+	// uncommitted buffer. The store writes l and h to the backing store, possibly later and merged with other buffers.
+	// If l is nil, only the header advances.
 	Commit(l *WriteBuffer, h Header) error
 	// Discard drops the open buffer and all uncommitted ones, with every decoded value that they touched. The store is
 	// then as it was after the last Commit.
@@ -95,11 +95,10 @@ type Core interface {
 	// Restore applies changelog records, in order. It is called before any other use of the store. h.Position is the
 	// offset after the records. It retains none of their slices.
 	Restore(recs []Change, h Header) error
-	// Follow turns the restore into that of a standby, which may go on indefinitely. Call it before the first Restore,
-	// and again whenever the observed event time advances. Until Restored, records stay in memory like committed
-	// buffers, and Apply and Flush write them. Each write deletes the rows that have expired at the observed time, even
-	// those that an active store would keep for its method Release. So the store must never be resumed at an earlier
-	// time. With [NoTime], no rows are deleted.
+	// Follow makes the store a standby, whose restore may go on indefinitely. Call it before the first Restore, and
+	// again whenever the observed event time advances. Restored records wait in memory, and Apply and Flush write them.
+	// Each write deletes the rows that have expired at the observed time, even if the operator has not emitted them
+	// yet. So the store must never be resumed at an earlier time. With [NoTime], no rows are deleted.
 	Follow(observed int64)
 	// Restored ends the restore, and the store may be used. The last restored records may still be loading in the
 	// background. The next call that changes the backing store, such as Flush or Close, waits for that load and returns

@@ -33,8 +33,8 @@ func PastOf(name string, keys, values Codec, history time.Duration) Past {
 func (h Past) Open(base BackingStore, opt Options) Core { return openPast(h, base, opt) }
 
 // A VersionedStore holds the latest value of each key, and its earlier values for the duration of the history. Values
-// may be put in any order of time. The history is measured back from the highest timestamp seen. An older value is
-// rejected, even if its key has no later one. It belongs to one worker.
+// may be put in any order of time. The history is measured back from the highest timestamp seen. A value from before
+// the history is rejected, even if its key has no later value. The store belongs to one worker.
 type VersionedStore[K, V any] struct {
 	c *VersionedCore
 	// Scratch values, passed to c by pointer.
@@ -43,8 +43,8 @@ type VersionedStore[K, V any] struct {
 }
 
 // VersionsIn returns a versioned store built from two stores. The first holds the latest values. The second holds the
-// earlier ones, and is opened by [Past.Open]. The function refused, if not nil, is called for each rejected value, with
-// the number of ms by which the value is too old.
+// earlier ones, and is opened by [Past.Open]. The callback, if not nil, is called for each rejected value, with the
+// number of ms by which the value is too old.
 func VersionsIn[K, V any](latest, past Core, refused func(by int64)) *VersionedStore[K, V] {
 	c := NewVersionedCore(latest, past, refused)
 	if !c.latest.has(reflect.TypeFor[K](), reflect.TypeFor[V]()) {

@@ -21,12 +21,12 @@ type history interface {
 	admit(at int64) (late int64)
 	// covers reports whether a time is within the history.
 	covers(at int64) bool
-	// endsAfter returns the first earlier value of key that ended after the given time, and the time of its end. The
-	// argument since is when the latest value began, or Latest if there is none. It must be after the given time.
+	// endsAfter returns the oldest past value of key that ended after the given time, and the time of its end. The last
+	// argument is the start of the key's latest value, or Latest if there is none. It must be after the given time.
 	endsAfter(key []byte, at, since int64) (p pastValue, to int64, ok bool, err error)
 	// keep adds a value that was valid until the given time.
 	keep(key []byte, p pastValue, to int64) error
-	// insert adds a value, and returns when the next value of key begins. The argument since is as for endsAfter.
+	// insert adds a value, and returns when the next value of key begins. The last argument is as for endsAfter.
 	// Nothing is added if the result is Latest.
 	insert(key []byte, p pastValue, since int64) (to int64, err error)
 	// end records that key was deleted at the given time.
@@ -57,9 +57,8 @@ func openPast(h Past, base BackingStore, opt Options) Core {
 	return &pastStore{WindowCore: typed.c, typed: typed, of: h, deleted: NoTime}
 }
 
-// appendPast encodes a row:
-//
-//	from, int64 | 0, or 1 and the value
+// appendPast encodes a row: the start time as an int64, and then the byte 1 and the value. If the key had no value, the
+// byte 0 follows the time instead.
 func appendPast(dst []byte, p pastValue) ([]byte, error) {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(p.from))
 	if !p.ok {

@@ -19,7 +19,7 @@ type Write struct {
 // they must not change until Apply or Load has returned. The last write to a key wins. The zero value is ready to use.
 // It is not safe for concurrent use.
 type Writes struct {
-	merged merged // the first changes; they stay in their write buffers, which saves memory
+	merged merged // changes that precede those in list; they are not copied out of their write buffers
 	list   []Write
 	bytes  int64
 	ranges bool

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bloom is a Bloom filter over hashes. The four bits of a hash are in one word, so a lookup misses the CPU
-// cache at most once. With 8 bits per hash, the false positive rate is one in thirty.
+// Package bloom is a Bloom filter over hashes. Each hash sets four bits in the same word, so a lookup misses the CPU
+// cache at most once. If the filter has 8 bits of memory per hash, the false positive rate is one in thirty.
 package bloom
 
 import (
@@ -47,10 +47,10 @@ func (f *Filter) Lacks(hash uint64) bool { return mask(hash)&^*f.word(hash) != 0
 // Prefetch is a hint that the hash is looked up soon.
 func (f *Filter) Prefetch(hash uint64) { prefetch.Value(f.word(hash)) }
 
-// Fill returns the fraction of bits that are set. The false positive rate is a little above its fourth power.
+// Fill returns the fraction f of bits that are set. The false positive rate is a little above f⁴.
 func (f *Filter) Fill() float64 { return float64(f.ones) / float64(8*f.Bytes()) }
 
-// word is chosen by the high bits of a hash, and mask by the low bits.
+// word returns the word of a hash. The high bits of the hash choose the word, and the low bits choose the bits in it.
 func (f *Filter) word(hash uint64) *uint64 {
 	i, _ := bits.Mul64(hash, uint64(len(f.words)))
 	return &f.words[i]

@@ -8,9 +8,9 @@ import "sync/atomic"
 // A Budget is the memory limit of all stores of a process together. A store uses memory for its caches and for its
 // write buffers, which hold changes until they are committed and then written to the backing store on disk.
 //
-// Stores report their memory to the budget at each Seal, Commit and call of Bytes, and shrink their caches when the
-// budget is used up. Large stores get the memory that small ones leave, and an idle store returns memory in its method
-// Trim. A store cannot free uncommitted changes by itself: see [Budget.CommitSoon] and [Budget.Full].
+// Stores report their memory to the budget as they commit, and shrink their caches when the budget is used up. Large
+// stores get the memory that small ones do not need, and the engine trims idle stores. Only a commit can free
+// uncommitted changes: see [Budget.CommitSoon] and [Budget.Full].
 //
 // The storage backend has its own shares: BlockCache and WriteBuffers. The data of in-memory backing stores are not
 // counted. A Budget is safe for concurrent use.
@@ -20,7 +20,7 @@ type Budget struct {
 	cached atomic.Int64 // bytes of all caches
 	// lagging is the part of dirty that is committed but not written to the backing stores yet.
 	lagging atomic.Int64
-	packed  atomic.Int64 // the part of cached that holds encoded rows; it does not shrink as write buffers grow
+	packed  atomic.Int64 // the part of cached that holds encoded rows instead of decoded ones
 	stores  atomic.Int64
 	claims  atomic.Int64 // sum of the weights of all stores: see Share
 	// restores is how many of the stores are being restored.
@@ -41,8 +41,7 @@ func (b *Budget) Layers() int64 { return b.limit / 2 }
 // the next commit.
 func (b *Budget) activeLimit() int64 { return b.Layers() * 3 / 4 }
 
-// lagLimit returns how many bytes of Layers committed write buffers may take. Stores that are much larger than their
-// caches may take twice as much: see [Share.Lag].
+// lagLimit returns the limit in bytes of all committed write buffers together. [Share.Lag] may allow twice as much.
 func (b *Budget) lagLimit() int64 { return b.Layers() / 3 }
 
 // BlockCache returns the share of the backend's block cache in bytes.
@@ -88,6 +87,6 @@ func (b *Budget) RestoreLimit(own int64) int64 {
 // the store is in use.
 func (b *Budget) MayLoad() bool { return b == nil || !b.CommitSoon() }
 
-// ShouldLoad reports whether the last batch of a restore should be loaded into the backing store now. As long as there
-// is enough memory, the restores of other stores have priority.
+// ShouldLoad reports whether the last batch of a restore should be loaded into the backing store now. The load waits
+// until no other store is being restored, unless memory is short.
 func (b *Budget) ShouldLoad() bool { return b == nil || b.restores.Load() == 0 || b.CommitSoon() }

@@ -4,24 +4,24 @@ package budget
 
 import "sync/atomic"
 
-// A Share is a store's part of a [Budget]. Most topologies have a few large stores and many small ones, so each store
-// has a weight, called its claim. A large store has the full weight, and a small one a fraction in proportion to its
-// size. Each store computes its limit from the weights of the others and the full weight for itself, so no store gets
-// less than an equal part.
+// A Share is a store's part of a [Budget]. Most topologies have a few large stores and many small ones, so memory is
+// divided by weight. The weight of a small store is in proportion to its size, up to the maximum that all large stores
+// have. When a store computes its own part, it counts itself with the maximum, so it never gets less than an equal
+// part.
 //
-// In the methods below, the argument own is the limit that the store's options set.
+// In the methods below, the argument named own is the limit from the store's options.
 type Share struct {
 	of                     *Budget // nil: no budget
 	dirty, cached, lagging int64   // as last reported to the budget
 	packed                 int64   // also as last reported
 	restores               bool
 	peak                   int64 // peak bytes of decoded rows and indexes, so that evictions do not lower the claim
-	claim                  int64 // up to wholeClaim
+	claim                  int64 // the store's weight, at most wholeClaim
 }
 
 const (
 	wholeClaim = 1 << 12
-	// A store claims this many times its size, so it can grow before others must shrink.
+	// A store's weight counts this many times its size, so that it can grow before others must shrink.
 	claimFactor = 4
 )
 
@@ -44,8 +44,8 @@ func (r *Share) part(bytes int64) int64 {
 func (r *Share) Steady() int64 { return max(r.part(r.of.Layers()/2), LeastCache) }
 
 // Cache returns how many bytes the store's cache may keep. That is the configured limit as long as the budget has
-// enough memory. Otherwise, or if no limit is configured, it is the store's part of the memory that write buffers
-// leave.
+// enough memory. Otherwise, or if no limit is configured, it is the store's part of the memory not used by write
+// buffers.
 func (r *Share) Cache(own int64) int64 {
 	b := r.of
 	if b == nil {
@@ -63,9 +63,8 @@ func (r *Share) Cache(own int64) int64 {
 	}
 }
 
-// Room is like Cache, for a store that uses some of its write buffers as its cache. The argument dirty is the size of
-// those write buffers. The combined limit of cache and write buffers does not depend on the write buffers of other
-// stores.
+// Room is like Cache, for a store whose write buffers also serve as its cache. The second argument is their size, which
+// is subtracted from the store's part. Unlike Cache, Room ignores the write buffers of other stores.
 func (r *Share) Room(own, dirty int64) int64 {
 	if r.of == nil || own > 0 {
 		return r.Cache(own)
@@ -80,11 +79,11 @@ func (r *Share) Exceeded() bool {
 }
 
 // Lag returns the limit in bytes of a store's committed write buffers, which wait in memory to be written to the
-// backing store. The argument used is their current size.
+// backing store. The second argument is their current size.
 //
-// All stores together have a third of [Budget.Layers] for such buffers. A store gets the memory that the others leave,
-// and at least an equal share. But idle stores keep their buffers until they are flushed, and may leave little. So a
-// store gets at least its weighted part, as long as the total stays below two thirds of Layers.
+// The limit is at least [Share.LeastLag]. That can be small, because idle stores keep their buffers until they are
+// flushed. So a store may also use its weighted part, as long as the committed buffers of all stores stay below two
+// thirds of [Budget.Layers].
 //
 // A cold store, which is one that often misses its cache, gets twice its weighted part at the expense of the caches.
 // That pays off because write buffers hold twice as many rows per byte as caches, and writing tables of twice the size
@@ -102,7 +101,8 @@ func (r *Share) Lag(own, used int64, cold bool) int64 {
 	return max(r.LeastLag(own, used), min(own, part, 2*all-others))
 }
 
-// LeastLag is Lag without the weighted part: the memory that the others leave, or an equal share.
+// LeastLag returns the minimum of Lag. All committed buffers share a third of [Budget.Layers]. A store gets as much of
+// that third as the other stores do not use, and at least an equal part.
 func (r *Share) LeastLag(own, used int64) int64 {
 	b := r.of
 	if b == nil {
@@ -133,8 +133,8 @@ func (r *Share) Restoring(is bool) {
 	}
 }
 
-// Tell reports the store's memory to the budget, in bytes. The argument open is the part of dirty that belongs to the
-// write buffer that still takes changes. [Budget] describes the other arguments.
+// Tell reports the store's memory to the budget, in bytes. The arguments match the fields of [Budget], except for the
+// second: it is the memory of the changes since the last commit began, and is included in the first.
 func (r *Share) Tell(dirty, open, cached, lagging, packed int64) {
 	b := r.of
 	if b == nil {

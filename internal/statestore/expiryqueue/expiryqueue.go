@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package expiryqueue is a priority queue of keys by due time. If a time has few keys, like the end of a session, each
-// key has an entry in a heap. The many keys that share the end of a window are stored together on a page, and are
-// sorted once, when they are taken.
+// Package expiryqueue is a priority queue of keys by due time. If few keys share a time, as with the ends of sessions,
+// each key has an entry in a heap. If many do, as with the end of a window, they are stored together on a page, and
+// sorted only when they are taken.
 package expiryqueue
 
 import (
@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// MostBytes is the size above which the caller must call Cut, because positions on a page have 32 bits.
+// MostBytes is the size of a Queue above which the caller must call Cut, because offsets in a page have 32 bits.
 const MostBytes = 1 << 30
 
 // Ahead is the maximum number of keys that Take passes to its prefetch function in one call.
@@ -28,7 +28,7 @@ const (
 type Queue struct {
 	queue   queue
 	pages   map[int64]*page
-	tallies [1 << tallyBits]struct{ time, keys int64 } // key counts of recent times without a page, by the hash of the time
+	tallies [1 << tallyBits]struct{ time, keys int64 } // keys per recent time, to find the times that need a page
 	bytes   int64
 	chunk   []byte   // shared memory into which the keys of new entries are copied
 	taken   [][]byte // reused
@@ -121,7 +121,7 @@ func (a *Queue) keysOf(e entry) int {
 }
 
 // Take removes the earliest time, and calls fn once for each of its distinct keys, in key order. fn may keep the key,
-// and may call Add and Cut. The function soon is for prefetching: it receives most keys in batches, shortly before fn
+// and may call Add and Cut. The other callback is for prefetching: it receives most keys in batches, shortly before fn
 // does. A batch may include keys that only a later Take passes to fn.
 func (a *Queue) Take(soon func(keys [][]byte), fn func(time int64, key []byte)) {
 	a.announce(soon)

@@ -4,7 +4,7 @@ package expiryqueue
 
 type entry struct {
 	time int64
-	key  []byte // nil: the entry stands for the page of its time
+	key  []byte // nil: the keys of this time are in a page, and not in the heap
 }
 
 // A heap has the entry with the earliest time first.

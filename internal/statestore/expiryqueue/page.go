@@ -35,8 +35,8 @@ func (p *page) at(i uint32) (key []byte, next uint32) {
 	return p.keys[i:next:next], next
 }
 
-// each calls fn once for each distinct key, in key order. Beforehand, it passes the keys in batches to the function
-// soon, for prefetching. The argument keys is a scratch slice with capacity for Ahead keys.
+// each calls fn once for each distinct key, in key order. The other callback receives the keys earlier, in batches, to
+// prefetch them. The first argument is a scratch slice with capacity for [Ahead] keys.
 func (p *page) each(keys [][]byte, soon func(keys [][]byte), fn func(key []byte)) {
 	key := func(i uint32) []byte {
 		key, _ := p.at(i)

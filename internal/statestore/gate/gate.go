@@ -14,9 +14,9 @@ const closed = 1 << 62
 
 // A Gate is open at first. The zero value is ready. Safe for concurrent use.
 type Gate struct {
-	state atomic.Int64  // the number of readers inside, plus the bit closed
+	state atomic.Int64  // the number of readers inside; Close sets the bit named closed
 	mu    sync.Mutex    // held by Close
-	empty chan struct{} // one token at most: the last reader has left
+	empty chan struct{} // receives a token when the last reader has left
 }
 
 // Enter reports whether the gate is open. If it is, the caller must call Leave.
@@ -31,7 +31,7 @@ func (g *Gate) Enter() bool {
 // Leave undoes a successful Enter.
 func (g *Gate) Leave() {
 	if g.state.Add(-1) == closed {
-		// A rejected Enter may bring the count to zero again. One token is enough.
+		// A rejected Enter may bring the count to zero a second time, so the send must not block.
 		select {
 		case g.empty <- struct{}{}:
 		default:

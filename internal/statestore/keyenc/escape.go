@@ -12,8 +12,8 @@
 // Times are int64 ms since the Unix epoch. In a backing store their sign bit is flipped, so that they sort as bytes. A
 // segment is floor(time / segment length), where time is the start of a window or the end of a session.
 //
-// Keys are escaped so that their end can be found, and no key is a prefix of another: a zero byte becomes 00 ff, and 00
-// 01 terminates the key. Escaping preserves the order.
+// Keys are escaped so that their end can be found, and no key is a prefix of another. A zero byte becomes 00 ff, and
+// the bytes 00 01 end the key: 61 00 62 becomes 61 00 ff 62 00 01. Escaping preserves the order.
 package keyenc
 
 import (
@@ -56,7 +56,7 @@ func AppendEscaped(dst, key []byte) []byte {
 	return Escape(append(dst, key...), at)
 }
 
-// hasZero reports whether a byte of word is zero: the lowest such byte gains its top bit when one is subtracted from each.
+// hasZero reports whether a byte of word is zero.
 func hasZero(word uint64) bool { return (word-0x0101010101010101)&^word&0x8080808080808080 != 0 }
 
 // Escape escapes b[from:] in place, and terminates it.

@@ -193,8 +193,8 @@ func ParseList(dst, b []byte) (key []byte, seq uint64, err error) {
 	return key, binary.BigEndian.Uint64(rest), nil
 }
 
-// ParsePlace parses the part of a stored key after the segment, or with ByTime the whole key. The returned key is a
-// part of b, or a copy.
+// ParsePlace parses a stored key without its leading segment number. With ByTime, stored keys have no such number. The
+// returned key is a part of b, or a copy.
 func (w Window) ParsePlace(b []byte) (key []byte, start int64, err error) {
 	if w.ByTime {
 		key, start, _, err = w.Parse(nil, b)
@@ -207,7 +207,7 @@ func (w Window) ParsePlace(b []byte) (key []byte, start int64, err error) {
 	return key, Time(rest), nil
 }
 
-// ParsePlace parses the part of a stored key after the segment. The returned key is a part of b, or a copy.
+// ParsePlace parses a stored key without its leading segment number. The returned key is a part of b, or a copy.
 func (Session) ParsePlace(b []byte) (key []byte, end, start int64, err error) {
 	key, rest, err := Unescape(nil, b)
 	if err != nil || len(rest) != 2*timeLen {

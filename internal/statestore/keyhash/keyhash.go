@@ -13,7 +13,7 @@ import (
 	"math/rand/v2"
 )
 
-// longest is the length up to which a key is hashed here, 16 bytes per multiplication.
+// Keys of up to longest bytes are hashed here, with one multiplication per 16 bytes.
 const longest = 48
 
 // A Seed selects one of the hash functions. Safe for concurrent use.

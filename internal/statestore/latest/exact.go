@@ -10,13 +10,13 @@ const (
 	full, crowded = 7, 6
 )
 
-// An exact table maps each hash to a time and a note, which is a number chosen by the caller. Raising the time of a
-// hash that is already present drops its note. The zero value is empty, and has no capacity.
+// An exact table maps each hash to a time and a note, which is a number chosen by the caller. The zero value is empty,
+// and has no capacity.
 type exact struct {
-	tags   []uint32 // upper halves of hashes, with open addressing; 0 is free. Most lookups read only these
+	tags   []uint32 // upper halves of hashes, with open addressing; 0 is free
 	values []slotValue
 	used   int
-	stale  int64 // times up to this one may be dropped; set by Reserve
+	stale  int64 // times up to this one are stale, and may be dropped; set by Reserve
 	newest int64
 }
 
@@ -60,8 +60,8 @@ func (t *exact) Prefetch(hashes []uint64) {
 	}
 }
 
-// Raise sets the time and the note of a hash. If the hash already has a time that is not stale, it keeps the later time
-// and no note. The caller has called Reserve.
+// Raise sets the time and the note of a hash. If the hash already has a time that is not stale, it gets the later of
+// the two times, and no note. Call Reserve first.
 func (t *exact) Raise(hash uint64, time int64, note uint32) {
 	t.newest = max(t.Newest(), time)
 	tag := tagOf(hash)

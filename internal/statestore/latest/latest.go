@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package latest keeps the latest time of many keys in little memory. It identifies a key by 31 bits of its hash, so a
-// result may belong to another key: it can be too late, but never too early.
+// lookup may return another key's time. The result is then higher than the true time, and never lower.
 package latest
 
 import (
@@ -22,7 +22,8 @@ type Table struct {
 	eras []era
 }
 
-// An era is a Bloom filter of hashes that were added in one period. They all count as having the latest of their times.
+// An era is a Bloom filter of the hashes that were added in one period. Their shared time is the latest of their times.
+// A lookup checks every era, so eras grow in size to keep their number small.
 type era struct {
 	hashes  *bloom.Filter
 	n, room int
@@ -31,7 +32,7 @@ type era struct {
 
 const (
 	eraBits  = 12 // per hash
-	eraShare = 3  // a new era holds at least 1/eraShare of all hashes in eras, since a lookup checks every era
+	eraShare = 3  // a new era has room for 1/eraShare of the hashes in all earlier eras, or more
 )
 
 // spread expands a tag, which is the upper half of a hash, into a hash for a Bloom filter. The exact table keeps only

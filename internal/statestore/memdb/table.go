@@ -10,16 +10,15 @@ import (
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
-// A Table is an immutable ordered map from keys to values. A change makes a new table that shares all
-// unchanged blocks. Keys and values lie side by side in blocks of some KiB without pointers: a lookup
-// has few cache misses, the garbage collector sees one object per block instead of one per entry, and a
-// sorted batch of changes copies each block once. The zero value is empty.
+// A Table is an immutable ordered map from keys to values. The zero value is empty. A change makes a new table that
+// shares all unchanged blocks. A block holds a few KiB of keys and values, without pointers. So a lookup has few CPU
+// cache misses, the garbage collector has few objects to scan, and a sorted batch of changes copies each block once.
 type Table struct {
 	blocks []blockRef // in order of their first keys; none is empty
 	same   int        // length of the common prefix of all keys
 }
 
-// A blockRef is a block with the head of its first key. The head is the eight bytes after the table's common prefix.
+// A blockRef is a block with the head of its first key: the eight bytes after the table's common prefix.
 type blockRef struct {
 	head  uint64
 	block *block
@@ -66,7 +65,7 @@ func (b *block) end(i int) uint32 {
 }
 
 // search returns the position of the first entry whose key is not less than the given key, and whether the two are
-// equal. It skips the entries before the position from.
+// equal. It begins at the given position.
 func (b *block) search(key []byte, from int) (int, bool) {
 	prefix := b.key(0)[:b.same]
 	if c := bytes.Compare(key[:min(len(key), b.same)], prefix); c < 0 {
@@ -196,7 +195,7 @@ func (m *tableMaker) keep(to int) {
 	m.at = max(to, m.at)
 }
 
-// mergeBlock adds the entries of the next block, with all changes up to the block after it.
+// mergeBlock adds the entries of the next old block, merged with the changes that sort before the following block.
 func (m *tableMaker) mergeBlock() {
 	var b *block
 	var bound []byte
@@ -309,8 +308,8 @@ func (m *tableMaker) done() *Table {
 	return t
 }
 
-// sortChanges returns the last change of each key, by its position in the list, in key order. Changes come in sorted
-// runs, one per write buffer, which are merged.
+// sortChanges returns the list index of each key's last change, in key order. It merges the sorted runs that the list
+// consists of, one per write buffer.
 func sortChanges(list []Change) []keysort.Item {
 	key := func(at uint32) []byte { return list[at].Key }
 	return keysort.LastOfEach(keysort.Merge(keysort.Numbered(nil, len(list)), key), key)

@@ -28,7 +28,7 @@ const (
 // reads are safe while no goroutine writes.
 type Table struct {
 	seed   *keyhash.Seed
-	slots  []uint64 // open addressing: upper half of the hash | position of the row + 1; 0 is free
+	slots  []uint64 // open addressing; a slot is the upper half of the hash, then the row's position + 1; 0 is free
 	n      int
 	chunks []chunk
 	tail   int // the chunk that takes new rows
@@ -122,7 +122,7 @@ func slotOf(hash uint64, chunk, offset int) uint64 {
 	return hash>>32<<32 | (uint64(chunk)*chunkLen + uint64(offset) + 1)
 }
 
-// home returns where the search for a hash, or for the row of a slot, begins.
+// home returns the slot at which the search for a hash begins. The argument may also be the content of a slot.
 func (t *Table) home(hash uint64) int { return int(hash >> 32 * uint64(len(t.slots)) >> 32) }
 
 func (t *Table) after(i int) int {
@@ -200,9 +200,9 @@ func (t *Table) roomForSlot(limit int64) bool {
 	return true
 }
 
-// roomForRow makes sure that the tail chunk has size bytes left. The holes of removed rows are reused once they make up
-// a quarter of the memory, or an eighth if the table is at its limit. An insertion therefore moves at most a few other
-// rows, amortized.
+// roomForRow makes sure that the tail chunk has size bytes left. It reuses the holes of removed rows only once they
+// make up a quarter of the memory, or an eighth if the table is at its limit. Closing holes moves rows, and waiting
+// keeps that to a few rows per insertion on average.
 func (t *Table) roomForRow(size int, limit int64) bool {
 	if len(t.chunks[t.tail].data)+size <= chunkLen {
 		return true

@@ -48,7 +48,7 @@ type model struct {
 	base     statestore.BackingStore
 	now      map[string]string
 	position int64                       // in the store's header; 0 for a new store
-	flushed  int64                       // a crash must not take the store behind this position
+	flushed  int64                       // the position at the last Flush; a crash must not lose data before it
 	at       map[int64]map[string]string // contents by position
 }
 
@@ -533,8 +533,8 @@ func loadRange(t *testing.T, r Rig) {
 	}
 }
 
-// onlyLoaded checks that a store's data is not attributed to another store after a crash. A load may become durable
-// before all earlier writes, including the one that registered the store's name.
+// onlyLoaded checks that a store's data is not attributed to another store after a crash. That could happen because a
+// bulk load may become durable before the write that registered the store's name.
 func onlyLoaded(t *testing.T, r Rig) {
 	k := r.open(t, t.TempDir())
 	if err := k.base(t, "one").Load(bulk("1"), header(1)); err != nil {

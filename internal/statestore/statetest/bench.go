@@ -60,7 +60,7 @@ func benchRestore(b *testing.B, r Rig, log []statestore.Change) {
 }
 
 // BenchCold updates counts in a store that is five times as large as its memory budget: first each key once in shuffled
-// order, then random keys. The function at must return a backend without memory limits of its own.
+// order, then random keys. The given function must return a backend without memory limits of its own.
 func BenchCold(b *testing.B, at func(dir string) statestore.Backend) {
 	const keys, prime = 1_280_000, 7_368_787
 	for b.Loop() {

@@ -10,7 +10,7 @@ import (
 )
 
 // A lifecycle drives a store through commits and crashes, and tracks its expected contents in a model of type M. The
-// test changes only the model in the field now. The other models are immutable snapshots made by the function clone.
+// test changes only the current model, lifecycle.now. The other models are immutable clones of it.
 type lifecycle[M any] struct {
 	rig   Rig
 	rnd   *rand.Rand
@@ -20,7 +20,7 @@ type lifecycle[M any] struct {
 	// check compares the changes of a write buffer, as Seal has returned it, with the model.
 	check func(t *testing.T, got []statestore.Change)
 	// resume is called after a restore, with the uncommitted records at the end of the changelog, if any. It must apply
-	// them to the model in the field now.
+	// them to the current model.
 	resume func(t *testing.T, tail []statestore.Change)
 
 	task      task

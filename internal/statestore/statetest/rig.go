@@ -116,7 +116,7 @@ func trySnapshot(from, to string) error {
 	if err != nil {
 		return err
 	}
-	// Copy the manifests first. The files that they name then either exist, or the copy fails and is retried.
+	// Copy the manifests first. If the DB then deletes a file that they name, the copy fails and is retried.
 	slices.SortStableFunc(names, func(a, b string) int { return rank(a) - rank(b) })
 	for _, name := range names {
 		if err := copyFile(filepath.Join(from, name), filepath.Join(to, name)); err != nil {

@@ -42,8 +42,8 @@ type stamped[V any] struct {
 
 type contentsOf[V any] map[string]stamped[V]
 
-// A sealedModel is a write buffer that Seal has frozen but that is not committed yet, with the store's contents up to
-// and including that buffer.
+// A sealedModel is a frozen write buffer that is not committed yet, with the store's expected contents after that
+// buffer.
 type sealedModel[V any] struct {
 	buffer *statestore.WriteBuffer
 	held   contentsOf[V]

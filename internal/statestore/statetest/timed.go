@@ -46,7 +46,7 @@ type timed struct {
 	reach    int64 // an upper bound of the times of all rows
 	seq      uint32
 	written  [3]int64      // observed, reach and seq as last written to the changelog
-	marked   int64         // observed time in the changelog's metadata record; NoTime if it must be derived from the rows
+	marked   int64         // the observed time that the changelog records; NoTime if it records none
 	removed  map[row]int64 // timestamps of tombstones of the open buffer
 	dirty    []row         // rows of the open buffer, in order of first change
 }
@@ -475,8 +475,8 @@ func (s *timedRun) checkSealed(t *testing.T, got []statestore.Change) {
 	m.dirty, m.removed = nil, map[row]int64{}
 }
 
-// resumed applies the uncommitted tail of the changelog to the model. Then, at random, either the model adopts the
-// observed time of the changelog, or the store is reset to the committed one.
+// resumed applies the uncommitted tail of the changelog to the model. Store and model may then differ in their observed
+// time. At random, either the model takes the store's time, or the store is reset to the committed time.
 func (s *timedRun) resumed(t *testing.T, tail []statestore.Change) {
 	t.Helper()
 	m := s.now

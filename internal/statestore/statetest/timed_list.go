@@ -34,9 +34,8 @@ func (s *timedRun) lists(t *testing.T) {
 	}
 }
 
-// unwritten reports whether r was added and deleted between two calls of Seal, and its tombstone is missing from the
-// given changes. A store that caches its rows per key may omit such a tombstone, and any store may have enabled that
-// cache.
+// unwritten reports whether r was added and deleted within one commit, and has no tombstone in the given changes. The
+// test allows that for every store, because any store may have enabled the key cache, which omits such tombstones.
 func (s *timedRun) unwritten(r row, got []statestore.Change) bool {
 	_, is := s.now.rows[r]
 	_, was := s.before.rows[r]
