@@ -47,8 +47,8 @@ func checkKey(root *avro.SchemaNode) (err error) {
 	return err
 }
 
-// checkFields requires that each struct has the fields of its record, and no others. It returns the fields that are
-// tagged as milliseconds.
+// checkFields requires that each Go struct has exactly the fields of its Avro record. It returns the time fields whose
+// struct tag specifies milliseconds.
 func checkFields(root *avro.SchemaNode, t reflect.Type) (tagged map[timePlace]bool, err error) {
 	c := fieldCheck{namesIn(root), map[[2]any]bool{}, map[timePlace]bool{}}
 	return c.tagged, c.value(root, t)

@@ -22,8 +22,8 @@ const (
 // A timePlace is a record field that holds times. The zero value stands for the top-level value.
 type timePlace struct{ record, field string }
 
-// eachTime calls visit for each timestamp of a schema. The argument places names the field that holds the timestamp:
-// first by its own name, and then by all its aliases.
+// eachTime calls visit for each timestamp of a schema. It passes all names of the field that holds the timestamp: first
+// the field's own name, then its aliases.
 func eachTime(root *avro.SchemaNode, visit func(places []timePlace, n *avro.SchemaNode)) {
 	var below func(n *avro.SchemaNode, places []timePlace)
 	below = func(n *avro.SchemaNode, places []timePlace) {
@@ -60,8 +60,8 @@ func openTimes(root *avro.SchemaNode, tagged map[timePlace]bool) (open []timePla
 	return open
 }
 
-// withUnitsOf returns the schema own, changed so that the fields listed in open have the same time units as in the
-// schema other, which may be nil.
+// withUnitsOf returns the first schema, with the time units of the listed fields taken from the second schema. The
+// second schema may be nil.
 func withUnitsOf(own *avro.Schema, open []timePlace, other *avro.Schema) (*avro.Schema, error) {
 	if len(open) == 0 {
 		return own, nil

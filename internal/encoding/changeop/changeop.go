@@ -6,8 +6,8 @@ package changeop
 
 import "bytes"
 
-// Of returns the "op" of a change event, or "" for any other object. The function field must return the JSON of the
-// object's field with the given name, without surrounding white space, or nil.
+// Of returns the "op" of a change event, or "" for any other object. The callback must return the JSON of the object's
+// field with the given name, without surrounding white space, or nil.
 func Of[V ~[]byte](field func(name string) V) string {
 	op := field("op")
 	if len(op) != len(`"c"`) || op[0] != '"' || !bytes.HasPrefix(field("source"), []byte("{")) {

@@ -18,7 +18,7 @@ import (
 // NewReader returns the text of r as UTF-8, without a byte-order mark.
 func NewReader(r io.Reader) io.Reader { return NewReaderFor(r, encoding.Nop) }
 
-// NewReaderFor is [NewReader] for text that has the named encoding unless it begins with a byte-order mark.
+// NewReaderFor is like [NewReader], but text without a byte-order mark is decoded with the given encoding.
 func NewReaderFor(r io.Reader, named encoding.Encoding) io.Reader {
 	return transform.NewReader(r, &interactive{Transformer: decoder(named), decided: named != encoding.Nop})
 }

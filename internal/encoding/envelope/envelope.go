@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package envelope parses and rebuilds the envelope of a change event: the JSON object around the "before" and "after"
-// rows. It serves the transforms and mappings that act on the row. [Plans] lets them compute their work once for each
-// table and set of columns.
+// Package envelope parses and rebuilds the envelope of a change-data-capture event: the JSON object around the "before"
+// and "after" rows. It serves the connectors' transforms that change those rows. With [Plans], a transform prepares its
+// work once for each table and set of columns.
 package envelope
 
 import (
@@ -169,8 +169,8 @@ type Plans[P any] struct {
 // maxPlans is the size at which the cache is cleared.
 const maxPlans = 10_000
 
-// For returns the plan for the table of the event e, which is the value of the record r. On a cache miss it calls the
-// function plan. An error from that function is a configuration error. For wraps it as [connect.ErrUnavailable], so
+// For returns the plan for the table of the event e, which is the value of the record r. On a cache miss, the callback
+// makes the plan. An error from the callback is a configuration error. It is wrapped as [connect.ErrUnavailable], so
 // that no error policy skips the records or turns them into dead letters.
 func (p *Plans[P]) For(r *connect.Record, e *Event, plan func(*Event, Table) (P, error)) (P, error) {
 	p.id = append(append(append(p.id[:0], r.Topic...), 0), e.Fields.Get("columns")...)

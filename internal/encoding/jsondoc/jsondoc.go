@@ -139,8 +139,8 @@ func (v Value) Elements() (all []Value) {
 	return all
 }
 
-// Fields returns the fields of an object, or none if v is not an object. The result takes over the memory of the
-// argument reuse, which may be nil.
+// Fields returns the fields of an object, or none if v is not an object. The result reuses the memory of the argument,
+// which may be nil.
 func (v Value) Fields(reuse Object) Object {
 	o := reuse[:0]
 	if v.Kind() != KindObject {

@@ -33,8 +33,8 @@ type Encoding struct {
 }
 
 // Of determines the order of the named serde for keys of type t. For numbers, times and strings, it encodes sample keys
-// with the function encode and compares the results. Other types with a custom serde are assumed to be in byte order.
-// For a serde with a schema, which has no order, encode is nil.
+// with the given function and compares the results. Other types with a custom serde are assumed to be in byte order.
+// Pass a nil function for a serde with a schema registry, whose keys count as unordered.
 func Of(name string, t reflect.Type, suffix int, encode func(key any) ([]byte, error)) Encoding {
 	e := Encoding{name: name, Suffix: suffix, unordered: true}
 	if encode == nil {
@@ -54,8 +54,7 @@ func selfDelimiting(name string, key reflect.Value) bool {
 
 const tupleName = "msgpack-key("
 
-// examine returns e with the order that key's type has. The argument inner is the user's key inside key: see
-// [innermost].
+// examine returns e with the order of the key's type filled in. The second argument is the result of [innermost].
 func (e Encoding) examine(key, inner reflect.Value, encode func(any) ([]byte, error)) Encoding {
 	if negatives, others := samplesOf(inner.Type()); others != nil {
 		return e.classify(encodeAll(key, inner, negatives, encode), encodeAll(key, inner, others, encode))
@@ -68,8 +67,8 @@ func (e Encoding) examine(key, inner reflect.Value, encode func(any) ([]byte, er
 	return e
 }
 
-// classify returns e with the order that fits the encoded sample keys. Both lists are in ascending key order: negatives
-// has the samples below zero, and others has the rest.
+// classify returns e with the order that fits the encoded sample keys. The first list has the samples below zero, and
+// the second has the rest. Both are in ascending key order.
 func (e Encoding) classify(negatives, others [][]byte) Encoding {
 	for _, o := range []Order{Bytes, Signed, Float} {
 		if slices.IsSortedFunc(slices.Concat(negatives, others), o.Compare) && (o != Float || e.Suffix == 0) {
@@ -77,7 +76,7 @@ func (e Encoding) classify(negatives, others [][]byte) Encoding {
 		}
 	}
 	switch {
-	case slices.IsSortedFunc(others, func(a, b []byte) int { return bytes.Compare(b, a) }): // reversed on purpose
+	case slices.IsSortedFunc(others, func(a, b []byte) int { return bytes.Compare(b, a) }): // descending by design
 		e.unordered = false
 	case slices.IsSortedFunc(others, bytes.Compare) && bytes.Compare(slices.MaxFunc(negatives, bytes.Compare), others[0]) < 0:
 		e.floor = others[0]
@@ -105,9 +104,8 @@ func innermost(key reflect.Value) reflect.Value {
 	return key
 }
 
-// internal reports whether t is the key type of an operator's own rows. Those keys have an order of their own, although
-// their serde carries the name of the user's serde. They are recognized by unexported fields, which user keys do not
-// have.
+// internal reports whether t is a key type that an operator defines for its own rows. Such keys count as ordered,
+// whatever the name of their serde says. They are recognized by unexported fields, which a user's keys cannot have.
 func internal(t reflect.Type) bool {
 	if t.Kind() != reflect.Struct {
 		return t == reflect.TypeFor[[]byte]()
@@ -143,7 +141,8 @@ func samplesOf(t reflect.Type) (negatives, samples []reflect.Value) {
 	return negatives, samples
 }
 
-// encodeAll encodes key with each sample as its inner key. It skips the samples on which the serde fails or panics.
+// encodeAll encodes key once for each sample, with inner set to the sample. It skips samples on which the serde fails
+// or panics.
 func encodeAll(key, inner reflect.Value, samples []reflect.Value, encode func(any) ([]byte, error)) (encoded [][]byte) {
 	for _, sample := range samples {
 		func() {
@@ -188,8 +187,8 @@ func (e Encoding) Between(first, last []byte) (Order, error) {
 
 const remedy = "read all rows and filter them, or use keys that are strings, integers or times in their default encoding"
 
-// CheckPrefix returns an error if the encoding does not support prefix scans, because the encoding of a key's prefix is
-// not a prefix of the key's encoding.
+// CheckPrefix returns an error if the encoding does not support prefix scans. In JSON, for example, "ab" is not a
+// prefix of "abc", because of the closing quote.
 func (e Encoding) CheckPrefix() error {
 	if e.unordered {
 		return fmt.Errorf("%w: %s has no prefixes: %s", ErrUnordered, e.name, remedy)

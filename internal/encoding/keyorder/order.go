@@ -33,8 +33,8 @@ func (o Order) Reverses(first []byte) bool { return o == Float && negative(first
 // A Part is a range of encodings in byte order, from First to Last inclusive. A nil bound is open.
 type Part struct{ First, Last []byte }
 
-// The bounds of the negative and the non-negative range. Numbers and times are shorter than lastPositive, even with a
-// window appended.
+// The encodings of negative keys begin at firstNegative, and those of all other keys end at lastPositive. That bound is
+// long enough to sort after any number or time, even with a window appended.
 var (
 	firstNegative = []byte{0x80}
 	lastPositive  = append([]byte{0x7f}, bytes.Repeat([]byte{0xff}, 63)...)

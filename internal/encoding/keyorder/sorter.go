@@ -15,13 +15,13 @@ const MaxHeld = 1 << 14
 var timePrefix = []byte{0, 0}
 
 // A Sorter receives windowed keys in byte order, and returns them ordered by key and then by window. A windowed key is
-// a key followed directly by its window, whose times begin with zero bytes. So the two orders can differ if one key
-// equals another key plus zero bytes. The Sorter holds each row back until no row that sorts before it can follow.
+// a key followed directly by its window, whose times begin with zero bytes. So in byte order, the windows of "a" and
+// "a\x00" may interleave. The Sorter holds each row back until no row that sorts before it can follow.
 //
 // The Sorter stores only keys. The caller keeps the rest of each row under the slot number that Add returns.
 type Sorter struct {
-	// Rescan must be set before Take is called. It passes the store's keys that begin with prefix to the function each,
-	// in the direction of the scan, and stops at the first error. It is used when [MaxHeld] rows are not enough to
+	// Rescan must be set before Take is called. It passes the store's keys that begin with prefix to the callback, in
+	// the direction of the scan, and stops at the first error. It is used when [MaxHeld] rows are not enough to
 	// determine the next row.
 	Rescan func(prefix []byte, each func(key []byte) error) error
 
@@ -91,8 +91,8 @@ func (s *Sorter) Take() (key []byte, slot int, err error) {
 	return s.take()
 }
 
-// checkAhead finds out in advance whether this scan would return rows out of order. It sorts, in a second scan, all
-// keys that may interleave with the next one: those with the same bytes up to their first timePrefix. Each prefix is
+// checkAhead returns an error if this scan would later return rows out of order. To find out, it scans and sorts all
+// keys that may interleave with the next key. These share its bytes up to the first timePrefix. Each such prefix is
 // checked once.
 func (s *Sorter) checkAhead() error {
 	next := s.keys[s.held[0]]

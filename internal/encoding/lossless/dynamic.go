@@ -13,9 +13,9 @@ import (
 	"github.com/google/uuid"
 )
 
-// JSON decodes into an any only a bool, a string, a json.Number, a []any or a map[string]any. Any other type is
-// recorded in a note, which is stored next to the encoded value. The note has one of these codes for each level of
-// slice, string-keyed map or pointer, followed by an index into basicTypes.
+// When JSON is decoded into an any, the result is a bool, a string, a json.Number, a []any or a map[string]any. If the
+// any held another type, a note next to the encoded value records that type. For example, []map[string]int is recorded
+// as codeSlice, codeMap, and the index of int in basicTypes.
 const (
 	codeSlice   = '['
 	codeMap     = '{'
@@ -31,7 +31,7 @@ var basicTypes = []reflect.Type{
 	reflect.TypeFor[time.Time](), reflect.TypeFor[time.Duration](), reflect.TypeFor[uuid.UUID](),
 }
 
-// dynamic walks the value of an any, and returns the restored value.
+// dynamic walks the value of an any. When restoring, it returns v converted to its original type, and otherwise v.
 func (w *walk) dynamic(v any, path uint64) any {
 	if !w.enter() {
 		return v
@@ -121,7 +121,7 @@ func (p *Plan) partOf(t reflect.Type) *part {
 	return known.(*part)
 }
 
-// maxLevels limits the number of types that damaged notes can create. reflect never frees a type.
+// maxLevels limits the nesting of a type. Damaged notes could otherwise create countless types, which are never freed.
 const maxLevels = 8
 
 func appendType(dst []byte, t reflect.Type) (_ []byte, ok bool) {

@@ -12,8 +12,8 @@ import (
 	"sync"
 )
 
-// prefix begins the notes in format version 1. No MessagePack or JSON value begins with it, nor does the marker of an
-// upgraded value.
+// The notes of a value begin with prefix, whose second byte is the format version. No MessagePack or JSON value begins
+// with these bytes, nor does a value that serde.Upgrade has marked.
 const prefix = "\xc1\x01"
 
 var (
@@ -125,7 +125,7 @@ func cutText(src []byte) (text, rest []byte, ok bool) {
 	return src[size : size+int(n)], src[size+int(n):], true
 }
 
-// note adds a note. The argument all must be w.texts with the note's text appended.
+// note adds a note. The caller appends the note's text to w.texts, and passes the resulting slice.
 func (w *walk) note(path uint64, all []byte, isZone bool) {
 	w.notes, w.texts = append(w.notes, note{path, all[len(w.texts):], isZone}), all
 }

@@ -32,8 +32,8 @@ type Format struct {
 	Own func(t reflect.Type, addressable bool) (bool, error)
 	// Hidden returns the name of a struct field that is shadowed by another field of that name, or "".
 	Hidden func(t reflect.Type) string
-	// Precision applies to Avro, whose schema preserves the UTC times that are multiples of it. If it is 0, no time is
-	// certain to be preserved.
+	// Precision applies to Avro, which truncates times. A UTC time that is a multiple of it needs no note. If it is 0,
+	// every time may need one.
 	Precision time.Duration
 }
 
@@ -52,7 +52,7 @@ type Plan struct {
 	dynamic sync.Map // reflect.Type to *part, for the types found in an any
 }
 
-// A part is a place in a type at or below which notes may be needed. A nil part needs none.
+// A part is a node in the tree of a type, such as a field or an element, that may need notes. A nil part needs none.
 type part struct {
 	kind       kind
 	elem       *part
@@ -75,7 +75,7 @@ const (
 	isMap
 	isPointer
 	isOpt
-	// These kinds wrap another part for the same value.
+	// A part of these kinds marks a loss of its value. Its field elem describes that same value further.
 	losesEmpty   // an empty slice or map comes back nil
 	losesNil     // a nil comes back as another value
 	losesPresent // a pointer or an opt.V comes back absent if it holds a null or a zero
@@ -101,7 +101,7 @@ func For(t reflect.Type, f *Format) (*Plan, error) {
 type planner struct {
 	*Format
 	parts   map[place]*part
-	notable bool // some value may need a note; a recursive type has parts even if this is false
+	notable bool // some value may need a note; having parts does not show that, since recursive types always do
 }
 
 type place struct {

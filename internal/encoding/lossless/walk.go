@@ -16,13 +16,13 @@ const maxDepth = 20_000
 var errDeep = fmt.Errorf("the value contains itself, or is nested more than %d deep", maxDepth)
 
 // A walk traverses one value, either to collect its notes (the details that the encoding loses) or to restore the value
-// from them. Both directions use the same code, so they compute the same paths.
+// from them. Both directions share their code, so they compute the same path, or hash, for each place in the value.
 type walk struct {
 	plan      *Plan
 	restoring bool
 	notes     []note
 	texts     []byte // backs the texts of the collected notes
-	zone      []byte // the default for times without a note
+	zone      []byte // the time zone of all times that have no note
 	needed    bool   // some note holds information that the encoding loses
 	inKey     bool   // the walk is in the key of a map
 	depth     int
@@ -97,7 +97,7 @@ func (w *walk) flag(p *part, v reflect.Value, path uint64) uint64 {
 	k := p.kind
 	at := byName(path, flagNames[k])
 	if w.restoring {
-		if text, ok := w.find(at); ok && len(text) == 0 { // a note with a text belongs to a map entry that happens to have this name
+		if text, ok := w.find(at); ok && len(text) == 0 { // a note with text is a map entry's, not a flag
 			set(k, v)
 		}
 	} else if has(k, v) || p.usesIsZero && !v.IsNil() && v.Interface().(zeroer).IsZero() {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A zone note records a time zone that the encoding would lose. It begins with one of these bytes. Except for zoneUTC,
-// the offset and a name follow.
+// A zone note is stored with a value, and records a time zone that the encoding would lose. It begins with one of these
+// bytes. Except after zoneUTC, the UTC offset in seconds follows as a varint, and then the zone's name.
 const (
 	zoneUTC   = 'u'
 	zoneLocal = 'l'
@@ -40,8 +40,8 @@ func (w *walk) time(t *time.Time, path uint64) {
 	}
 }
 
-// checkKey fails for a time key that a map lookup would not find after decoding. Go compares the address of a time's
-// zone, and its monotonic clock reading.
+// checkKey fails if a time that is a map key would differ under == after decoding, so that a lookup would miss it. The
+// operator == also compares the address of the zone, and the monotonic clock reading.
 func (w *walk) checkKey(t time.Time, zone []byte) {
 	if back, _ := inZone(t.Round(0), zone, false); any(back) != any(t) { // no error: the caller has just encoded zone
 		w.err = fmt.Errorf("the time %v is the key of a map, which would not find it after a restart: use its UTC()", t)
@@ -67,8 +67,8 @@ func (f *Format) keepsZone(t time.Time, kind byte) bool {
 	return f.isJSON() && textKeeps(t, kind) || f.isAvro() && kind == zoneUTC
 }
 
-// textKeeps reports whether parsing t from RFC 3339 yields a zone with the same rules. Parsing chooses the local zone
-// if its offset matches, but UTC for the offset 0.
+// textKeeps reports whether the zone of t survives a round trip through RFC 3339. Parsing yields UTC for the offset 0,
+// and otherwise the local zone if its offset matches.
 func textKeeps(t time.Time, kind byte) bool {
 	name, offset := t.Zone()
 	if kind == zoneFixed && name == "" {
@@ -78,7 +78,7 @@ func textKeeps(t time.Time, kind byte) bool {
 	return kind == zoneUTC || kind == zoneLocal && offset%60 == 0 && (offset != 0 || !changes(t))
 }
 
-// changes reports whether the zone of t has other offsets at other times.
+// changes reports whether the offset of t's zone ever changes, as with daylight saving time.
 func changes(t time.Time) bool {
 	start, end := t.ZoneBounds()
 	return !start.IsZero() || !end.IsZero()

@@ -10,8 +10,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// A Kafka record identifies its message type by a path of indexes, from the file down to the nested message. The path
-// is encoded as its length and then each index, all as zigzag varints. A single zero means the file's first message.
+// A Kafka record identifies its message type by a path of indexes: [1, 0] is the first message nested in the file's
+// second message. The path is encoded as its length and then each index, all as zigzag varints. The common path [0] is
+// shortened to a single zero.
 
 // A scope is a file or a message.
 type scope interface {
@@ -50,7 +51,7 @@ func readIndexes(src []byte, in scope) (m protoreflect.MessageDescriptor, rest [
 	if n <= 0 || count < 0 {
 		return nil, nil, errIndexes
 	}
-	if count > 0 { // a zero count also serves as the only index
+	if count > 0 { // with a count of 0, the loop reads that same byte again as the index 0
 		src = src[n:]
 	}
 	for range max(count, 1) {

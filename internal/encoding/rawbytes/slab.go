@@ -2,7 +2,7 @@
 
 package rawbytes
 
-// slabBytes is the smallest size for which Go's allocator takes two pages at a time.
+// slabBytes is the smallest size class whose spans in Go's allocator have two pages instead of one.
 const slabBytes = 1408
 
 // A Slab packs copies of values into shared allocations, like a [Block] but with larger ones, so that longer values fit

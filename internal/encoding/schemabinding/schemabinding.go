@@ -19,7 +19,7 @@ import (
 // ErrUnavailable marks a failure of the registry. The record is not at fault, so no error policy applies.
 var ErrUnavailable = errors.New("the schema registry is unavailable")
 
-// The headers in which a record may identify its schemas. A serde decodes the header's value followed by the payload.
+// The headers in which a record may identify its schemas. The header's value is prepended to the payload for decoding.
 const (
 	KeyHeader   = "__key_schema_id"
 	ValueHeader = "__value_schema_id"
@@ -30,7 +30,7 @@ type Place struct {
 	Topic string // "": keep the topic that the serde is already bound to
 	Key   bool
 	App   string // if set, the bytes go to the stores and internal topics of this application
-	// Version is the version of stored values after an upgrade function, else 0. Each version has its own subject.
+	// Version counts the upgrades (serde.Upgrade) of the type of stored values. Each version has its own subject.
 	Version byte
 }
 
@@ -51,7 +51,7 @@ type Link interface {
 	Ready(src []byte) bool
 	// KeyID returns the schema id in the stored keys, or 0 if none are stored.
 	KeyID() int
-	// StoredKey returns key with its schema id replaced by the id of the stored keys. The argument header is the value
+	// StoredKey returns key with its schema id replaced by the id of the stored keys. The first argument is the value
 	// of the record's KeyHeader, or nil.
 	StoredKey(header, key []byte) []byte
 }
@@ -74,7 +74,7 @@ type User struct {
 // A Role is how a topology uses a serde.
 type Role int
 
-// The roles, in the order in which they are prepared: a topology may read the subjects that it registers.
+// The roles, in the order in which they are prepared. Writes comes first, as a topology may read what it writes.
 const (
 	Writes Role = iota
 	Reads
@@ -123,8 +123,8 @@ func (u *Uses) Registries() (all []Registry) {
 	return all
 }
 
-// Prepare checks and registers all schemas. While a registry is unavailable, it calls the function wait and tries
-// again.
+// Prepare checks and registers all schemas. While a registry is unavailable, it calls the given function to pause, and
+// tries again.
 func (u *Uses) Prepare(ctx context.Context, wait func() error) error {
 	links := u.byRole()
 	for role, prepare := range []func(Link, context.Context) error{Writes: Link.PrepareWriting, Reads: Link.CheckReading, Keeps: Link.PrepareWriting} {

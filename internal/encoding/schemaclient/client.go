@@ -161,8 +161,8 @@ func (cfg *Config) addresses() (urls []string, _ error) {
 // replace the other parameters.
 type subjectHint struct{}
 
-// qualify adds query parameters so that the registry finds a schema in another schema context, and qualifies the
-// schema's references with their context.
+// qualify adds query parameters to a GET request. One lets the registry find a schema in another schema context. The
+// other makes it include the context in the names of the schema's references.
 func qualify(r *http.Request) {
 	if r.Method != http.MethodGet {
 		return

@@ -27,8 +27,8 @@ var (
 // them.
 const codeNoSubject, codeNoSchema = 40401, 40403
 
-// classify converts the error of a request to an error of this package. It does not wrap the cause, because the engine
-// would mistake a canceled request for its own shutdown.
+// classify converts the error of a request to an error of this package. The result does not wrap the original error,
+// because the engine would take a wrapped context.Canceled for its own shutdown.
 func classify(err error) error {
 	if err == nil {
 		return nil

@@ -95,7 +95,7 @@ func (b *backend) versions(ctx context.Context, subject string) ([]version, erro
 	return all, nil
 }
 
-// fetch requests a schema with the function get, and then fetches the schemas that it refers to.
+// fetch requests a schema by calling its last argument, and then fetches the schemas that this schema refers to.
 func (b *backend) fetch(ctx context.Context, depth int, get func(context.Context) (sr.SubjectSchema, error)) (version, error) {
 	if b.err != nil {
 		return version{}, b.err

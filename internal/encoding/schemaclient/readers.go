@@ -17,7 +17,7 @@ type Decoder[T any] = func(payload []byte) (T, error)
 
 // An Origin is where data comes from.
 type Origin struct {
-	// Subject lets the registry find the schema context of an id. It is "" for the context in the registry's URL.
+	// Subject tells the registry in which schema context to look up an id. With "", the registry's URL decides.
 	Subject string
 	// RawBytes is true if data of the Avro schema "bytes" has no length prefix.
 	RawBytes bool
@@ -30,7 +30,7 @@ type Library[T any] struct {
 	readers sync.Map // Origin: *Readers[T]
 }
 
-// NewLibrary returns a library that creates its decoders with the function open, once per origin and schema.
+// NewLibrary returns a library that creates its decoders with the given function, once per origin and schema.
 func NewLibrary[T any](c *Client, open func(*Doc) (Decoder[T], error)) *Library[T] {
 	return &Library[T]{client: c, open: open}
 }
@@ -68,7 +68,7 @@ type reader[T any] struct {
 	err    error // why the schema can't be read
 }
 
-// maxMisses bounds the memory used for the unknown ids of damaged records.
+// maxMisses limits the cached failures, because damaged records may have any number of unknown ids.
 const maxMisses = 4096
 
 // A failure is a cached error, which is returned for a while without a new request.
@@ -77,7 +77,7 @@ type failure struct {
 	until time.Time
 }
 
-// failureSince returns the failure of a request that started at began. The longer the request took, the longer the
+// failureSince returns the failure of a request with the given start time. The longer the request took, the longer the
 // failure is cached, so that a worker spends at most a third of its time waiting for an unresponsive server.
 func failureSince(began time.Time, err error) failure {
 	return failure{err, time.Now().Add(max(400*time.Millisecond, 2*time.Since(began)))}

@@ -31,11 +31,11 @@ type Format[T any] struct {
 	// not determine, such as time units. For a nil schema, Like uses the defaults for a new subject. The field is nil
 	// if the type has no open details.
 	Like   func(*Doc) (*Doc, error)
-	Stored *lossless.Format // what the encoding loses and stores must save; nil if Plain saves it
+	Stored *lossless.Format // which details the encoding loses, so that stores can save them; nil if Plain saves them
 	IsNull func(T) bool
 	KeyErr error // if set, why T cannot be a key: equal values may have different bytes
-	// Plain writes values that any later schema can read without knowing this one. It is invalid if the format has no
-	// such encoding.
+	// Plain is the serde for stored values. It writes no schema id, because any later schema can read its output. It is
+	// not valid if the format has no such encoding.
 	Plain serde.Serde[T]
 
 	// Reader and Writer convert from and to the data of a schema.
@@ -83,8 +83,8 @@ func Serde[T any](kind string, c *Client, o *Options, build func(*Options) (Form
 	return f.at(schemabinding.Place{})
 }
 
-// fit calls the function open to create a reader or a writer for the schema doc. If doc does not fit the program's
-// schema own, the error is an ErrIncompatible.
+// fit calls the given function to create a reader or a writer for the schema doc. If doc does not fit the program's
+// schema, which is the first argument, the error is an ErrIncompatible.
 func fit[F any](own, doc *Doc, open func(*Doc) (F, error)) (f F, err error) {
 	if doc.Type != own.Type {
 		return f, fmt.Errorf("%w: it is %v, and the program's is %v", ErrIncompatible, doc.Type, own.Type)
@@ -194,8 +194,8 @@ func (m *member[T]) decode(src []byte) (v T, err error) {
 	return v, err
 }
 
-// withoutID returns a serde that writes values with the serde plain, and so without a schema id. It also reads values
-// with a schema id, as found in the changelogs of Kafka Streams.
+// withoutID returns a serde that writes values with the given serde, without a schema id. It also reads values with a
+// schema id, as found in the changelogs of Kafka Streams.
 func (m *member[T]) withoutID(plain serde.Serde[T]) serde.Serde[T] {
 	return serde.Serde[T]{Name: m.name, Append: plain.Append, IsNull: m.IsNull, Decode: func(src []byte) (T, error) {
 		if src == nil || Framed(src) {

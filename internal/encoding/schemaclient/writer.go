@@ -29,8 +29,8 @@ func (m *member[T]) PrepareWriting(ctx context.Context) error {
 	return err
 }
 
-// lateWriter prepares the writer at the first record. That happens for a topic that is chosen per record, and outside
-// an application.
+// lateWriter prepares the writer at the first record instead of at startup. That is needed if the topic is chosen per
+// record, or if the serde is used outside an application.
 func (m *member[T]) lateWriter() (*writer[T], error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -104,9 +104,9 @@ func (m *member[T]) forTopic(ctx context.Context, b *backend, subject string) (v
 	return m.firstMatching(all)
 }
 
-// forKeys chooses the schema of keys: the oldest version that encodes them as the program's schema does. A later
-// version has another id even if it only adds a comment. The id is part of a key's bytes, so a new id would move every
-// key to another partition, away from its state.
+// forKeys chooses the schema of keys: the oldest version that encodes them as the program's schema does. It takes the
+// oldest because each version has its own id, which is part of a key's bytes. A new id would move every key to another
+// partition, away from its state.
 func (m *member[T]) forKeys(ctx context.Context, b *backend, subject string) (version, error) {
 	all, err := b.versions(ctx, subject)
 	if err != nil {
@@ -127,8 +127,8 @@ func (m *member[T]) forKeys(ctx context.Context, b *backend, subject string) (ve
 	return m.own(ctx, b, subject, m.Own)
 }
 
-// forState chooses the schema of stored values. The subject lists all schemas that stores may hold, so each must be
-// readable. Checking them also caches them, so that none has to be fetched later.
+// forState chooses the schema of stored values. It also checks that every version of the subject is readable, because
+// the stores may hold values of any of them. The check caches the versions, so none has to be fetched later.
 func (m *member[T]) forState(ctx context.Context, b *backend, subject string) (version, error) {
 	all, err := b.versions(ctx, subject)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // Find returns the default serde of t. It is serde.For without a type parameter, or serde.ForKey if key is true.
 func Find(t Type, key bool) (Untyped, error) { return find(t, key, packed) }
 
-// find looks for a serde by type. The function last builds the serde of a type that matches no other rule.
+// find looks for a serde by type. The callback builds the serde of a type that matches no other rule.
 func find(of Type, key bool, last func(t Type, key bool) (Untyped, error)) (Untyped, error) {
 	t := of.Reflect()
 	got, ok, err := provided(t, key)

@@ -86,7 +86,7 @@ func exactNumber(d *jsontext.Decoder, v *any) error {
 	return err
 }
 
-// outputs is a pool of bytes.Buffer values. A pooled buffer holds no bytes.
+// outputs is a pool of bytes.Buffer values. Only the structs are reused: each writes into its caller's slice.
 var outputs = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func (j *jsonType) append(dst []byte, p any) ([]byte, error) {
@@ -134,8 +134,8 @@ func (j *jsonType) decode(p any, src []byte) error {
 	return nil
 }
 
-// checkNull returns an error if the type cannot represent a null. The argument kafka is true for a Kafka null, and
-// false for the JSON text "null".
+// checkNull returns an error if the type cannot represent a null. The argument is true for a Kafka null, and false for
+// the JSON text "null".
 func (j *jsonType) checkNull(kafka bool) error {
 	switch {
 	case j.isOpt, j.kind == reflect.Pointer:

@@ -36,8 +36,8 @@ type linked struct {
 	funcs funcs
 }
 
-// Linked returns u with a link to a schema registry. The function at returns the serde bound to a place, for
-// [Untyped.At].
+// Linked returns u with a link to a schema registry. [Untyped.At] calls the given function to bind the serde to a topic
+// or store.
 func (u Untyped) Linked(link schemabinding.Link, at func(schemabinding.Place) Untyped) Untyped {
 	u.linked = &linked{link, at, u.Name, u.funcs}
 	return u
@@ -67,7 +67,7 @@ func (u Untyped) At(p schemabinding.Place) Untyped {
 	return there
 }
 
-// Kept returns u bound to the stores and internal topics of an application. It adds this use to the argument by.
+// Kept returns u bound to the stores and internal topics of an application, and records that use in the given Uses.
 func (u Untyped) Kept(by *schemabinding.Uses, key bool) Untyped {
 	if u.linked == nil || by == nil {
 		return u

@@ -13,10 +13,10 @@ import (
 // A twin links the two variants of a serde. The plain variant writes the bytes that other programs read. The lossless
 // variant also writes the details that those bytes lose, such as time zones.
 type twin struct {
-	of       funcs // the original functions of the variant that holds this twin, to detect replaced ones
-	lossless bool  // the variant that holds this twin is the lossless one
+	of       funcs // this variant's original functions, to detect that a program has replaced them
+	lossless bool  // this variant is the lossless one
 	other    func() Untyped
-	copies   bool // both variants decode with this module's code, which retains nothing of its input
+	copies   bool // neither variant's decoded values point into the input
 }
 
 // Lossless returns the variant of u for stores and repartition topics. It also encodes the information that u loses,

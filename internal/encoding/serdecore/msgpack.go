@@ -104,8 +104,8 @@ type encoder struct {
 	scratch []byte // for canonical
 }
 
-// maxKept is the size, in bytes, of the largest input after which a decoder or a scratch buffer is reused. Both grow to
-// the size of their input, and would keep that memory.
+// A decoder or a scratch buffer is not reused after an input of more than maxKept bytes, because it would keep that
+// much memory.
 const maxKept = 64 << 10
 
 // output is what an encoder writes to.
@@ -203,9 +203,9 @@ func (p *packer) readAny(src []byte, v reflect.Value) ([]byte, error) {
 	return src[n:], p.checkRanges(src[:n], v.Type())
 }
 
-// run calls the function read with a decoder for src. The caller must have validated src with [skip]. run turns panics
-// into errors: the library panics on some input, such as a nil where it expects a time, and a type's unmarshal methods
-// may panic too.
+// run calls the given function with a decoder for src, which the caller must have validated with [skip]. It turns
+// panics into errors: the library panics on some input, such as a nil where it expects a time, and a type's unmarshal
+// methods may panic too.
 func (p *packer) run(src []byte, read func(*msgpack.Decoder) error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {

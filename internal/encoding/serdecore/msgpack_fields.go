@@ -19,9 +19,9 @@ type packField struct {
 	index       int // of the field in the outermost struct
 }
 
-// packFields returns the fields that the library encodes for a struct, in order. An embedded struct is replaced by its
-// fields, unless an earlier field has one of their names. The second result lists the structs that were replaced,
-// because the library also decodes them under their own names.
+// packFields returns the fields that the library encodes for a struct, in order. An embedded struct is flattened into
+// its fields, unless one of their names is already taken. The second result lists the flattened structs, because the
+// library also decodes them under their own names.
 func packFields(t reflect.Type) (written, embedded []packField) {
 	taken := func(f packField) bool {
 		named := func(other packField) bool { return other.name == f.name }

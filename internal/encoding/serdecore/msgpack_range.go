@@ -14,7 +14,7 @@ import (
 // The msgpack library silently truncates an integer to the size of its variable. So this file checks that each integer
 // in the input fits its Go type.
 
-// A ranges describes the valid range of each integer in a type. The nil ranges allows all values.
+// A ranges describes the valid range of each integer in a type. A nil *ranges allows all values.
 type ranges struct {
 	integer   reflect.Value // a zero value of the type, if it is an integer
 	key, elem *ranges

@@ -12,9 +12,9 @@ import (
 )
 
 // registered reports whether the program may have registered its own functions for t with the msgpack library. The
-// library has no API to ask this. So this function encodes and decodes a zero value. When the first byte is written or
-// read, it searches the call stack for a function from outside the library. It ignores later bytes, because they may
-// belong to fields that have their own functions.
+// library has no API to ask this. So this function encodes and decodes a zero value, and inspects the call stack when
+// the first byte is written or read. A frame from outside the library is such a function. Later bytes prove nothing,
+// because a field of t may have registered functions too.
 func registered(t reflect.Type) (foreign bool) {
 	var out, in spy
 	defer func() {

@@ -87,8 +87,8 @@ func wide(src []byte, c byte) (item, error) {
 	return item{}, fmt.Errorf("MessagePack has no code %#02x", c)
 }
 
-// counted reads the length that follows the type code and takes up width bytes. It passes the header's size and that
-// length to the function then.
+// counted reads the length that follows the type code, a number of the given width in bytes. It passes the header's
+// size and that length to the callback.
 func counted(src []byte, width int, then func(src []byte, head int, n uint64) (item, error)) (item, error) {
 	if len(src) < 1+width {
 		return item{}, errShort
@@ -201,8 +201,8 @@ func addEntry(entries []entry, i int, b []byte) []entry {
 // input is the reader for a decoder. Its field src must have been validated by [skip].
 //
 // If the library expects a map and finds an extension, it parses the extension's payload as the map (seen in v5.4.1).
-// It would then trust lengths that skip has not checked. With guard set, ReadByte therefore fails inside a payload. The
-// library reads an expected extension as a whole, with Read, so that still works.
+// It would then trust lengths that skip has not checked. To prevent that, ReadByte fails inside a payload if the field
+// guard is set. Extensions that the library expects still work, because it reads them with Read.
 type input struct {
 	src   []byte
 	pos   int

@@ -10,10 +10,10 @@ import (
 // An optional is a placeholder for the serde of an opt.V. Its field holds the type of the opt.V's Value.
 type optional struct{ of Type }
 
-// OptionalOf returns the placeholder that an opt.V[t] provides instead of a Serde. [Find] resolves it.
+// OptionalOf returns the placeholder for an opt.V whose Value has type t. [Find] replaces it with a serde.
 func OptionalOf(t Type) any { return optional{t} }
 
-// find returns the serde of t, which is the opt.V.
+// find returns the serde of the opt.V type t.
 func (o optional) find(t Type, key bool) (Untyped, error) {
 	inner, err := Find(o.of, key)
 	if err == nil && inner.Nullable() {

@@ -111,8 +111,8 @@ func promotedProto(t reflect.Type) bool {
 }
 
 // isPromoted reports whether a method is promoted from an embedded field. The compiler generates such a method, so it
-// has no source position. If the method has a value receiver, isPromoted checks onValue, because onPointer is then a
-// generated wrapper in any case.
+// has no source position. If T itself has the method, isPromoted checks that version, because the version of *T is then
+// always a generated wrapper.
 func isPromoted(onValue reflect.Method, has bool, onPointer reflect.Method) bool {
 	m := onPointer
 	if has {

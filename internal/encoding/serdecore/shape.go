@@ -58,8 +58,8 @@ type typeUse struct {
 	addressable bool
 }
 
-// walk checks t, which is found at path. The argument addressable is true if the encoder can call the methods of *t
-// there.
+// walk checks the type t, which is found at the given path. If t is addressable there, the encoder can also call the
+// methods of *t.
 func (w *walker) walk(t reflect.Type, path string, addressable bool) error {
 	if own, err := w.own(t, path, addressable); own || err != nil {
 		return err
@@ -90,7 +90,7 @@ func (w *walker) walk(t reflect.Type, path string, addressable bool) error {
 	return fmt.Errorf("%s is of kind %v", path, t.Kind())
 }
 
-// notInKey returns an error if the type being checked is a key.
+// notInKey returns an error if the walk is checking a key type, and nil for a value type.
 func (w *walker) notInKey(path, what string) error {
 	if w.key {
 		return fmt.Errorf("%s is %s, which is not canonical in a key", path, what)
@@ -98,8 +98,8 @@ func (w *walker) notInKey(path, what string) error {
 	return nil
 }
 
-// nested checks the contents of a type with the function inside, unless they are already checked. It detects recursive
-// types.
+// nested calls the given function to check the contents of a type, unless they are already checked. It detects
+// recursive types.
 func (w *walker) nested(at typeUse, inside func() error) error {
 	switch seen := w.state[at]; {
 	case seen == within:
@@ -198,7 +198,8 @@ func (w *walker) field(t reflect.Type, f reflect.StructField, path string) (stri
 	return name, nil
 }
 
-// embeds reports whether t is outer or embeds it, directly or indirectly. The encoder would then recurse forever.
+// embeds reports whether t is or embeds the second type, directly or indirectly. The encoder would recurse forever on a
+// struct that embeds itself.
 func embeds(t, outer reflect.Type, seen map[reflect.Type]bool) bool {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()

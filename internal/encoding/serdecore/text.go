@@ -113,7 +113,8 @@ func (s texter) plainText() Text {
 	}
 }
 
-// textBy returns a Text that converts with marshal and unmarshal. Both are nil if JSON cannot represent the type.
+// textBy returns a Text that converts with the two given functions. Pass nil for both if JSON cannot represent the
+// type.
 func (s texter) textBy(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Text {
 	return Text{
 		ToJSON: func(src []byte) (jsontext.Value, error) {

@@ -4,8 +4,8 @@ package serdecore
 
 import "unsafe"
 
-// funcs identifies the Append and Decode functions of a serde. A program may copy a serde and replace either function.
-// The serde's [Traits], lossless variant and registry link are therefore valid only while its funcs are unchanged.
+// funcs identifies the Append and Decode functions of a serde. A program may copy a serde and replace either function,
+// which invalidates the serde's [Traits], lossless variant and registry link. Comparing funcs detects that.
 type funcs struct{ append, decode unsafe.Pointer }
 
 // funcsOf reads the function values as pointers, since Go cannot compare functions. The code pointers of package

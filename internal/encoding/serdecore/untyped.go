@@ -45,7 +45,7 @@ func Erase(t Type, s any) Untyped {
 	return eraseAt(t, reflect.ValueOf(typed).UnsafePointer())
 }
 
-// isSerdeOf reports whether s is the type Serde[T] or serde.Serde[T], where T is the type given as the first argument.
+// isSerdeOf reports whether the type s is Serde[T] or serde.Serde[T]. The first argument is T.
 func isSerdeOf(value, s reflect.Type) bool {
 	if s == nil || s.Kind() != reflect.Struct || !strings.HasPrefix(s.Name(), "Serde[") {
 		return false
@@ -54,7 +54,7 @@ func isSerdeOf(value, s reflect.Type) bool {
 	return ok && len(decode.Index) == 1 && reflect.PointerTo(s).Implements(reflect.TypeFor[Pointer]()) && decode.Type.Out(0) == value
 }
 
-// eraseAt is [Erase] for a pointer to a Serde of t, or of a type with the same memory layout: see [byKind].
+// eraseAt is like [Erase], but s points to the Serde. Its type argument need only have the memory layout of t.
 func eraseAt(t Type, s unsafe.Pointer) Untyped {
 	u := &Untyped{Type: t}
 	t.erase(u, s)
@@ -147,7 +147,7 @@ type Type interface {
 	isNull(f, p any) bool
 
 	newSerde() Pointer
-	// erase sets the other fields of u to those of the Serde that s points to.
+	// erase fills in u from the Serde that s points to.
 	erase(u *Untyped, s unsafe.Pointer)
 	// adapt returns a Serde without a name that calls c.
 	adapt(c *codec, null nullable.Test) any

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
-// Upgrade implements serde.Serde.Then. It is [UpgradeWith] with the serde that [Find] returns for t as the new serde.
+// Upgrade implements serde.Serde.Then. It calls [UpgradeWith], with the default serde of t as the new serde.
 func Upgrade(old Untyped, f func(b, a any), t Type) Untyped {
 	if _, own := receiver(t.Reflect()).(provider); own { // Find would call its Serde method, which may be our caller
 		return failed(t, fmt.Errorf("%v provides its own serde: pass that serde to UpgradeWith", t.Reflect()))
@@ -61,7 +61,7 @@ func UpgradeWith(old Untyped, f func(b, a any), now Untyped) Untyped {
 	return u.stored
 }
 
-// marked returns a serde that encodes values with the new serde, now, and prefixes each with [mark] and its version. It
+// marked returns a serde that encodes values with the new serde, and prefixes each with [mark] and its version. It
 // decodes earlier versions with the old serde, and converts them with f.
 func (u *upgrade) marked(old Untyped, f func(b, a any), now Untyped) Untyped {
 	version, olds := byte(len(u.versions)), &sync.Pool{New: old.Type.New}
@@ -96,8 +96,8 @@ type upgrade struct {
 	stored, plain Untyped
 }
 
-// mark, followed by the version number, prefixes an upgraded value. No MessagePack, JSON, protobuf or UTF-8 begins with
-// it, and the prefix is longer than any encoded number.
+// An upgraded value begins with mark and then its version number. An unmarked value cannot be mistaken for one: no
+// MessagePack, JSON, protobuf or UTF-8 begins with these bytes, and an encoded number is too short.
 const mark = "\xc1\xf5\xed\xf2\xf5\xf0\xe7\xf2"
 
 func versionOf(src []byte) byte {

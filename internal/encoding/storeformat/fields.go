@@ -68,7 +68,7 @@ type walker struct {
 	within map[any]bool // the types that the walk is inside
 }
 
-// inside calls the function walk to visit the parts of typ. It does not do so if typ is already being visited, which
+// inside calls the given function to visit the parts of typ. It does not do so if typ is already being visited, which
 // means that typ is recursive.
 func (w *walker) inside(typ any, walk func()) {
 	if !w.within[typ] && len(w.fields) < maxFields {

@@ -3,8 +3,7 @@
 // Package storeformat decides whether a store can keep the rows that another version of its program has written.
 //
 // The decision is based on format fingerprints. A fingerprint is a string with the kind of a store and the names of its
-// encodings. The engine checks it when a task starts, and the comparison of two topologies predicts the outcome with
-// the same functions.
+// encodings. The engine checks it when a task starts. Package topodiff uses the same functions to predict the outcome.
 package storeformat
 
 import (
@@ -32,15 +31,15 @@ func fnv[T string | []byte](h uint64, text T) uint64 {
 	return h
 }
 
-// Follows reports whether a store whose fingerprint is now can restore a changelog whose fingerprint is was. It ignores
-// the segment length, which is the time span by which a store groups rows for expiry. That length is derived from the
-// retention, and occurs only in the keys on disk, not in the changelog.
+// Follows reports whether a store can restore a changelog. The arguments are the fingerprints of the changelog and of
+// the store. Follows ignores the segment length, which is the time span by which a store groups rows for expiry. That
+// length depends on the retention, and affects only the keys on disk, not the changelog.
 func Follows(was, now string) bool {
 	return slices.Contains(Readable(withoutSegment(now)), withoutSegment(was))
 }
 
-// Find returns the earlier fingerprint that has the given hash. The candidates are those that [Follows] accepts for the
-// current fingerprint, now. To allow for a changed retention, Find tries the usual segment lengths.
+// Find returns the earlier fingerprint that has the given hash. It tries the fingerprints that [Follows] accepts for
+// the current one, which is the second argument. To allow for a changed retention, it tries the usual segment lengths.
 func Find(hash int64, now string) (was string, ok bool) {
 	fingerprints := Readable(now)
 	for _, fingerprint := range fingerprints {

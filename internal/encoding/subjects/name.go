@@ -14,7 +14,7 @@ const (
 // A Name is a subject in its context. Without a Subject it names the context itself.
 type Name struct{ Context, Subject string }
 
-// ParseName parses ":.context:subject". A text without a context gets the context given by the second argument.
+// ParseName parses ":.context:subject". If the text has no context, the second argument is the context.
 func ParseName(text, within string) Name {
 	if !strings.HasPrefix(text, ":.") && !strings.HasPrefix(text, ":*:") {
 		return Name{within, text}
@@ -23,7 +23,7 @@ func ParseName(text, within string) Name {
 	return Name{context, subject}
 }
 
-// String returns the name as the API and the topic spell it.
+// String returns the name as it is written in the registry's API and in its topic.
 func (n Name) String() string {
 	if n.Context == DefaultContext {
 		return n.Subject

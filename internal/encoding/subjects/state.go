@@ -40,8 +40,8 @@ type State struct {
 	modes     map[Name]string
 	contexts  map[string]bool
 	highest   map[string]int32 // the highest id that a context ever had
-	recorded  map[string]int32 // the highest id that a NOOP record has saved, by context
-	spellings map[key][]string // non-canonical encodings under which the topic holds a key
+	recorded  map[string]int32 // by context, the highest id that a NOOP record in the topic has saved
+	spellings map[key][]string // other JSON spellings of a record key that occur in the topic
 }
 
 // New returns the State of an empty topic.

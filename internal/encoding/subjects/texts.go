@@ -7,16 +7,16 @@ import (
 	"sync"
 )
 
-// texts holds the renderings of a schema by which its version can be looked up. There may be several, because another
-// registry may have printed a stored schema differently. They are computed on demand, because computing them needs a
-// schema parser.
+// texts holds the texts under which a lookup finds a version of a schema. There may be several, because another
+// registry may have formatted the same schema differently. They are computed on demand, since that needs a schema
+// parser.
 type texts struct {
 	once  sync.Once
 	forms []string
 }
 
-// WithText returns the versions of a subject that have text among their renderings, the highest number first. The
-// function forms computes the renderings. It is called once per version, and its result is cached.
+// WithText returns the versions of a subject that have the given text, the highest number first. The callback computes
+// all texts of a version. It is called once per version, and its result is cached.
 func (s *State) WithText(n Name, text string, forms func(*Version) []string) []*Version {
 	var found []*Version
 	for v := range s.Newest(n) {

@@ -21,8 +21,8 @@ func (r *Rule) Accepts(text []byte) bool {
 	return c.fits(r, 0, 0) && !c.unsure
 }
 
-// A check is the state of validating one text. Its methods must be exact when they reject a value too, because "not"
-// and "oneOf" can turn a rejection into an acceptance. A method that cannot decide sets unsure.
+// A check is the state of validating one text. Its methods must never reject a value just to be safe, because "not" and
+// "oneOf" can turn a rejection into an acceptance. A method that cannot decide sets the field unsure.
 type check struct {
 	*jsontape.Tape
 	unsure bool // only the full validator can decide, so all later results are meaningless
@@ -32,7 +32,7 @@ type check struct {
 // to itself endlessly.
 const maxHops = 32
 
-// fits reports whether value i of the tape satisfies r. A nil r allows every value. The argument hops counts the rules
+// fits reports whether value i of the tape satisfies r. A nil r allows every value. The last argument counts the rules
 // that have passed this value on so far.
 func (c *check) fits(r *Rule, i, hops int) bool {
 	if r == nil {
@@ -145,8 +145,8 @@ func (c *check) fitsObject(r *Rule, i int) bool {
 	return missing == 0
 }
 
-// fitsMember checks value i of the tape, which belongs to an object's member with the given name. The argument named is
-// the rule for that name, or nil.
+// fitsMember checks value i of the tape, which is an object's member with the given name. The second Rule is the one
+// for that name, or nil.
 func (c *check) fitsMember(r *Rule, name string, named *Rule, i int) bool {
 	additional := named == nil
 	for _, p := range r.patterns {

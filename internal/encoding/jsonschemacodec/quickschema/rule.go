@@ -16,11 +16,9 @@ import (
 
 // A Rule is a schema prepared for fast validation. It is safe for concurrent use. The nil Rule accepts nothing.
 type Rule struct {
-	// own has the keywords that apply to the value itself and refer to no subschema. The library checks the keywords
-	// that the fields below do not cover.
+	// own is the schema without its subschemas. The library uses it for keywords that the fields below do not cover.
 	own *jsonschema.Schema
-	// kinds is the set of allowed kinds of values. For the kinds in asksLibrary, the library must check a value against
-	// the schema in the field own.
+	// The first set has the allowed kinds of values. The second has the kinds that the library must check too.
 	kinds, asksLibrary kinds
 
 	whole       bool            // numbers must be integers
@@ -213,7 +211,7 @@ func limitOf(bound *big.Rat, included bool, sign int) limit {
 }
 
 func nearer(a, b limit, pick func(x, y float64) float64) limit {
-	if pick(a.at, b.at) == b.at { // the exclusive one, if both are the same
+	if pick(a.at, b.at) == b.at { // on a tie b wins, which is the exclusive bound
 		return b
 	}
 	return a

@@ -35,7 +35,7 @@ type binder struct {
 	extend bool // add missing fields and branches
 }
 
-// declare adds the fields that hints declare, even before an object has them.
+// declare adds the fields that the hints name to the record, even if no object has had them yet.
 func (b binder) declare(r *record, hints *Hints) error {
 	if hints == nil || !hints.Declared {
 		return nil

@@ -69,8 +69,8 @@ func (f *field) branch(t Type) *branch {
 
 var escaped = regexp.MustCompile(`_x([0-9A-F]{0,6})_`)
 
-// identifier converts a name to a valid Avro and Protobuf identifier, escaping other characters as _xHEX_. Different
-// names give different results, and no name gives absentField.
+// identifier converts a name to a valid Avro and Protobuf identifier: "a-b" becomes "a_x2D_b". Different names give
+// different results, and the result is never absentField.
 func identifier(name string) string {
 	var id strings.Builder
 	for i, c := range name {
@@ -90,7 +90,7 @@ func identifier(name string) string {
 	return id.String()
 }
 
-// beginsEscape matches text that would look like an escape once the character after it is escaped.
+// beginsEscape matches text such as "_x41-", which would look like the escape "_x41_" once its "-" is escaped.
 var beginsEscape = regexp.MustCompile(`^_x[0-9A-F]*[^0-9a-zA-Z]`)
 
 // nameOf is the inverse of identifier. It reports whether id is the identifier of the returned name.

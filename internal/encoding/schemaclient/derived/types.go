@@ -40,7 +40,7 @@ type Type struct {
 
 // Hints describe the fields of an object independently of their values.
 type Hints struct {
-	// Declared is true if the schema gets the fields even before an object has them.
+	// Declared is true if the schema should include the fields even before any object has them.
 	Declared bool
 
 	names  []string
@@ -51,8 +51,8 @@ type Hints struct {
 type Hint struct {
 	Type
 	Fields *Hints // of an Object or a List
-	// Placeholder is written in place of an absent field, if the field's type can hold it. It serves readers that do
-	// not know the list in absentField.
+	// Placeholder is written in place of an absent field, if the field's type can hold it. It is for other programs,
+	// which do not know that the record lists its absent fields (see absentField).
 	Placeholder jsondoc.Value
 }
 

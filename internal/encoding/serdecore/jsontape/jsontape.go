@@ -45,12 +45,12 @@ func (t *Tape) Free() {
 	}
 }
 
-// between marks whitespace, separators and closing brackets.
+// between is true for the bytes that lie between values: whitespace, separators and closing brackets.
 var between = [256]bool{' ': true, '\t': true, '\n': true, '\r': true, ',': true, ':': true, ']': true, '}': true}
 
 func (t *Tape) scan() {
 	text, values := t.text, t.values[:0]
-	open := -1 // index of the innermost unclosed container, whose field next holds its parent's index for now
+	open := -1 // index of the innermost unclosed container; until it closes, its field next points to its parent
 	for at := 0; at < len(text); {
 		c := text[at]
 		v := value{from: at, next: len(values) + 1}

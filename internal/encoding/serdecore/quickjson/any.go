@@ -107,7 +107,7 @@ func appendAny(dst []byte, v any, depth int) ([]byte, error) {
 	}
 	var text []byte
 	var err error
-	if supportOf(v) == (support{supported: true}) { // no nested any, which would re-enter appendAny and reset depth
+	if supportOf(v) == (support{supported: true}) { // a nested any would call appendAny again with depth 0
 		text, err = json.Marshal(v, writing)
 	} else {
 		text, err = std.Marshal(v, Writing)

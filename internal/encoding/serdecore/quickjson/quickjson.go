@@ -26,8 +26,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/nullable"
 )
 
-// Writing has the standard library's options for package serde: those of encoding/json, except for the differences that
-// serde.JSON lists.
+// Writing holds the options with which package serde encodes through the standard library. They match encoding/json,
+// except for the differences listed at serde.JSON.
 var Writing = std.JoinOptions(stdv1.DefaultOptionsV1(),
 	std.Deterministic(true), stdv1.ReportErrorsWithLegacySemantics(false), stdtext.AllowInvalidUTF8(false),
 	stdtext.EscapeForHTML(false), stdtext.EscapeForJS(false))

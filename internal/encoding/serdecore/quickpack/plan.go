@@ -26,8 +26,8 @@ type Rules struct {
 
 	Own        func(reflect.Type) bool                           // reports whether a type has methods to write or read itself
 	Registered func(reflect.Type) bool                           // reports whether the program has given the library functions for a type
-	Append     func(dst []byte, v reflect.Value) ([]byte, error) // appends a value
-	Read       func(src []byte, v reflect.Value) ([]byte, error) // reads the value at the start of src, and returns the rest
+	Append     func(dst []byte, v reflect.Value) ([]byte, error) // appends a value with the library
+	Read       func(src []byte, v reflect.Value) ([]byte, error) // reads with the library; returns the rest of src
 
 	plans map[reflect.Type]*Plan
 }

@@ -85,8 +85,8 @@ func (p *Plan) addField(f reflect.StructField, name string, omit bool) bool {
 	return !omit || one.isEmpty != nil
 }
 
-// emptiness returns the test that the msgpack library applies to an omitempty field of type t. It returns nil if that
-// test would call a method or inspect struct fields.
+// emptiness returns the function that decides whether an omitempty field of type t is empty, as the msgpack library
+// does. It returns nil if the library would call a method or inspect struct fields to decide that.
 func emptiness(t reflect.Type) func(reflect.Value) bool {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[time.Time]():
