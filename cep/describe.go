@@ -127,8 +127,8 @@ func (s *stage[T]) modifiers() string {
 	return b.String()
 }
 
-// text returns the names of a condition's functions. A condition that was not parsed from text has no names. Its tests
-// of the event alone then get the name in the first argument, and its function that reads the match gets the second.
+// text returns the names of a condition's functions. If the condition was not parsed from text, the arguments supply
+// the names: the first for functions that read only the event, and the second for one that reads the match.
 func (c condition[T]) text(alone, seen string) string {
 	names := c.names
 	if names == nil {

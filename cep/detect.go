@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Detect finds the matches of a pattern among the records of each key. For each match, it calls the function of and
+// Detect finds the matches of a pattern among the records of each key. It passes each match to the given function, and
 // emits the result. Partial matches are kept in a store with the given name.
 //
 //	alerts := cep.Detect(payments.GroupByKey(), "fraud", pattern, toAlert)
@@ -56,7 +56,7 @@ type found[V any] struct {
 	expired bool
 }
 
-// only selects the matches or, if expired is true, the timed-out partial matches. It maps them with the function of.
+// only selects the matches or, if expired is true, the timed-out partial matches. It maps them with the given function.
 func only[K, V, R any](all *kstream.KStream[K, found[V]], expired bool, of func(Match[V]) R) *kstream.KStream[K, R] {
 	return all.FlatMapValues(func(f found[V]) []R {
 		if f.expired != expired {
@@ -134,8 +134,8 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	return (*kstream.KStream[K, found[V]])(flow.NewHandle(&out))
 }
 
-// compileAll compiles the patterns in name order, followed by the old patterns given to [Drain]. The result n counts
-// the former, which are the only ones that start new matches.
+// compileAll compiles the patterns in name order, followed by the old patterns given to [Drain]. Only the first n
+// machines start new matches: the rest belong to the old patterns.
 func compileAll[T any](all Patterns[T], o *settings) (machines []*machine[T], n int, err error) {
 	var errs []error
 	add := func(name string, p Pattern[T]) {
@@ -171,7 +171,7 @@ type detection[K, V any] struct {
 	node      *plan.Node
 	nullKey   func(K) bool // nil if K has no null
 	nullValue func(V) bool // nil if V has no null
-	ends      bool         // a failure stops processing, so a row may be changed in place
+	ends      bool         // a failure stops processing, so no row needs to be rolled back
 	settings
 	cache    *testCache[V]
 	starts   starts[V]
@@ -184,7 +184,7 @@ type detection[K, V any] struct {
 	origins origins
 	early   *earlyEvents[K, V]
 	waited  processor.Record[K, V] // the buffered event that is being matched
-	letter  func() plan.Raw        // encodes the field waited for a dead letter
+	letter  func() plan.Raw        // encodes the buffered event above as a dead letter
 	timers  *timers.Queue[K]       // one per key
 	clock   *plan.Clock
 	free    freeList[*row[V]]
@@ -221,7 +221,7 @@ func (d *detection[K, V]) process(r processor.Record[K, V]) error {
 	return d.take(&r, d.origins.next())
 }
 
-// tooLate sends a late record to the side output, or drops it. The argument by is its lateness in ms.
+// tooLate sends a late record to the side output, or drops it. The last argument is its lateness in ms.
 func (d *detection[K, V]) tooLate(r processor.Record[K, V], by int64) error {
 	if d.late != nil {
 		return d.late(r)
@@ -262,8 +262,8 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 	return d.send(r.Key, r.Headers)
 }
 
-// update advances the partial matches of a key to the time now. If the argument event is not nil, it is the origin of
-// the current event, which update then matches too.
+// update advances the partial matches of a key to the given time. If the last argument is not nil, update also matches
+// the current event, and that argument is the event's [origin].
 func (d *detection[K, V]) update(key K, c *statestore.Cell[*row[V]], now int64, event *origin) error {
 	r, own := d.rowToChange(c)
 	others, due := r.others, r.timer != 0 && r.timer <= now
@@ -306,8 +306,8 @@ func (d *detection[K, V]) update(key K, c *statestore.Cell[*row[V]], now int64, 
 }
 
 // rowToChange returns the row of a cell for modification. It returns a shallow copy if other code may hold the row, or
-// if a failure must leave the row unchanged. The result own is true if nothing else refers to the memory that the row
-// points to.
+// if a failure must leave the row unchanged. The second result is false for a copy, which shares memory with the
+// original.
 func (d *detection[K, V]) rowToChange(c *statestore.Cell[*row[V]]) (r *row[V], own bool) {
 	if c.OK && !c.Lent() && d.ends {
 		return c.Value, true
@@ -323,9 +323,9 @@ func (d *detection[K, V]) rowToChange(c *statestore.Cell[*row[V]]) (r *row[V], o
 	return r, false
 }
 
-// advancePattern advances the partial matches of one pattern to the time now. If event is true, it then matches the
-// current event. The argument due is true if some partial matches may have timed out. The resulting partial matches are
-// left in s. It returns the earliest timeout of those that the event has created or, without an event, of all.
+// advancePattern advances the partial matches of one pattern to the given time, and leaves the result in s. The two
+// last arguments say whether some may have timed out, and whether to match the current event. With an event, it returns
+// the earliest timeout of the new partial matches. Without one, it returns the earliest timeout of all.
 func (d *detection[K, V]) advancePattern(s *matcher[V], was *partials[V], own bool, now int64, due, event bool) (expiry int64, err error) {
 	if !event || due && s.expires(was, now) {
 		if err := s.expire(was, now); err != nil {
@@ -348,8 +348,8 @@ func (d *detection[K, V]) advancePattern(s *matcher[V], was *partials[V], own bo
 	return s.soonest, nil
 }
 
-// done collects the results of a matcher's last call. If own is true, it recycles the partial matches that were the
-// input of that call.
+// done collects the results of a matcher's last call. If the last argument is true, nothing else refers to the input of
+// that call, so done recycles it.
 func (d *detection[K, V]) done(s *matcher[V], was *partials[V], own bool) {
 	d.results = append(d.results, s.results...)
 	if s.dropped > 0 {

@@ -18,11 +18,11 @@ type earlyEvents[K, V any] struct {
 	store    *statestore.KeyValueStore[rowKey[K], *row[V]]
 	queue    *timers.Queue[earlyKey[K]]
 	restored int64             // the latest time of the events that the store had when the task started
-	unplaced int64             // how many row numbers were given to events without an [origin]
+	unplaced int64             // counts the events without an [origin], to give each its own row number
 	free     freeList[*row[V]] // unused rows, each with memory for an event
 }
 
-// maxFreeEvents is about the number of events that become due at once if timestamps are coarse.
+// maxFreeEvents limits the unused rows that are kept. With coarse timestamps, about this many events are due at once.
 const maxFreeEvents = 1024
 
 // An earlyKey distinguishes events with the same time.
@@ -38,7 +38,7 @@ func (k earlyKey[K]) at(time int64) rowKey[K] {
 func newEarlyEvents[K, V any](store *statestore.KeyValueStore[rowKey[K], *row[V]], prefetch statestore.Prefetcher, keys serde.Serde[K]) *earlyEvents[K, V] {
 	e, places := &earlyEvents[K, V]{store: store, restored: math.MinInt64}, rowKeys(keys)
 	if scan(store, earlyRow, rowsFrom[K](earlyRow, allTimes), statestore.Forward, func(latest rowKey[K]) bool { e.restored = latest.at; return false }) != nil {
-		e.restored = timers.Never // assume the worst; reading the unreadable row later reports the error
+		e.restored = timers.Never // assume that any event may be stored; a later read of the bad row reports the error
 	}
 	e.queue = timers.NewQueue(func(from int64, first *earlyKey[K], fn func(at, number int64, row earlyKey[K]) bool) error {
 		begin := rowsFrom[K](earlyRow, from)
@@ -56,7 +56,7 @@ func (e *earlyEvents[K, V]) add(r *processor.Record[K, V], from origin) error {
 	k := earlyKey[K]{int64(from), r.Key}
 	var c *statestore.Cell[*row[V]]
 	for c == nil || c.OK && from < 0 {
-		if from < 0 { // the event has no origin to number it by, so find an unused number
+		if from < 0 { // the row number is usually the event's origin; without one, find an unused number
 			e.unplaced++
 			k.number = math.MinInt64 + e.unplaced
 		}

@@ -57,7 +57,7 @@ func (l *testCache[T]) note(t int32, met bool) {
 	}
 }
 
-// starts is a quick filter: an event must pass one of its tests to start a match of any pattern.
+// A starts is a quick filter: an event can start a match of some pattern only if it passes one of these tests.
 type starts[T any] struct {
 	tests   []func(T) bool
 	numbers []int32
@@ -77,7 +77,7 @@ func (s *starts[T]) add(of *matcher[T]) {
 	}
 }
 
-// met reports whether the current event of l may start a match.
+// met reports whether the cache's current event may start a match.
 func (s *starts[T]) met(l *testCache[T]) bool {
 	for i, met := range s.tests {
 		if met(l.event) {

@@ -6,7 +6,8 @@ package cep
 // next key that starts a match takes it.
 type freeList[T any] struct{ all []T }
 
-// maxFree is small because each entry may have held all partial matches of a key.
+// maxFree is the usual limit on the list's length. It is small because one entry may be as large as a key's whole
+// state.
 const maxFree = 16
 
 // take returns the entry that was given last, or the zero value if there is none.

@@ -7,10 +7,10 @@ import (
 	"slices"
 )
 
-// Partial matches and waiting complete matches are kept in binary heaps, ordered by the number of their first event.
-// Among matches with the same first event, the position in the heap decides which comes first, and so which ones a skip
-// strategy discards. The functions in this file place entries exactly as Flink's priority queues do, so that the
-// results equal Flink's.
+// Partial matches, and complete matches that are not emitted yet, are kept in binary heaps. The match with the earliest
+// first event is on top. If two matches have the same first event, their positions in the heap decide their order,
+// which affects the result of a skip strategy. So these functions place entries exactly as Flink's priority queues do,
+// to get the same results as Flink.
 
 type begun interface{ first() int64 }
 

@@ -21,7 +21,7 @@ type keyFilter[K any] struct {
 
 const (
 	leastCounts = 1 << 16
-	mostCounts  = 1 << 20 // with more keys than an eighth of this, most keys pass the filter
+	mostCounts  = 1 << 20 // beyond mostCounts/8 keys, the filter lets most keys pass
 )
 
 func newKeyFilter[K any](keys serde.Serde[K]) *keyFilter[K] {
@@ -53,7 +53,7 @@ func (p *keyFilter[K]) has(key K) (bool, error) {
 // add records that a key has partial matches.
 func (p *keyFilter[K]) add(key K) error {
 	if p.n++; p.n > len(p.counts)/8 && len(p.counts) < mostCounts {
-		p.counts = append(p.counts, p.counts...) // one more hash bit: each key may be in either half
+		p.counts = append(p.counts, p.counts...) // in the doubled table, an old key may fall in either half
 	}
 	count, err := p.at(key)
 	if err == nil && *count < math.MaxUint8 {

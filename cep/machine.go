@@ -38,7 +38,7 @@ type nfaState struct {
 	edges []edge
 	ends  bool   // a match may end here
 	gap   int64  // the shortest gap of its edges, or 0 if none has one
-	once  uint64 // bit set of the edges to toEnd whose outcome depends only on the next event
+	once  uint64 // bit set of the edges to toEnd that only the next event decides (NotNext)
 }
 
 // An edge leads from a state to the next one, or to the end of the match. It is open until an event arrives that the
@@ -53,15 +53,15 @@ type edge struct {
 	taken  []int32       // conditions that the accepted event may not meet
 	greedy []greedyGuard // an event that one of these greedy stages would accept closes the edge
 	gap    int64         // the time limit since the last event in ms, or 0
-	// repeats is nonzero for an edge that leads into one more repetition of a group. The edges into the same repetition
-	// are adjacent, and have the same number. While a partial match waits for that repetition, the state's later edges
-	// stay open too.
+	// repeats is nonzero for an edge that starts one more repetition of a group. All edges into the same repetition are
+	// adjacent, and have the same number. While they are open, the edges after them in the list stay open too.
 	repeats int32
 	rank    string // the sort key among the preferred edges of its state; used only during compilation
 }
 
-// A greedyGuard reserves the events that meet cond for a greedy stage, as long as the stage's marker is open. A marker
-// is an edge that leads nowhere. It closes when the stage's Until condition is met.
+// A greedyGuard keeps the next stage from accepting the events that meet cond, because a greedy stage takes them. If
+// the greedy stage has an Until condition, the guard ends with it. An extra edge that leads nowhere, called a marker,
+// tracks that: it is open until the condition is met.
 type greedyGuard struct {
 	cond int32
 	mark int32 // the index of the marker among the state's edges; -1 if the guard always applies
@@ -73,8 +73,8 @@ const (
 	toDone = -3 // the match is complete, unless an earlier edge leads to a preferred match
 )
 
-// maxEdges is the most edges that a state may have. The open edges are the bits of a word, whose last bit says that the
-// match is complete.
+// maxEdges is the most edges that a state may have. A partial match keeps its open edges in a uint64, and needs the top
+// bit to mark itself as complete.
 const maxEdges = 63
 
 // An exit is a state whose edges are incomplete, because the next stage is not compiled yet.
@@ -90,7 +90,7 @@ type compiler[T any] struct {
 	number map[string]int32 // of each stage, by name
 	until  []int32          // the Until conditions of the enclosing groups
 	groups int32            // the number of group repetitions so far
-	again  []edgeAt         // edges from the possible ends of the last stage into further repetitions of it
+	again  []edgeAt         // edges that repeat the last stage, from the states where that stage could also end
 	errs   []error
 }
 
@@ -150,7 +150,7 @@ func (c *compiler[T]) condition(cond condition[T]) int32 {
 	return int32(len(c.conds) - 1)
 }
 
-// sequence compiles a list of stages that follows the given exits. The argument how is the contiguity of the first
+// sequence compiles a list of stages that follows the given exits. The last argument is the contiguity of the first
 // stage.
 func (c *compiler[T]) sequence(stages []stage[T], from []exit, how contiguity) []exit {
 	var again []edgeAt
@@ -203,7 +203,7 @@ func (c *compiler[T]) repeated(s *stage[T], from []exit) []exit {
 	if s.isEmpty() { // repetitions without an event do not count
 		least = 1
 	}
-	more, less := "0", "1" // the ranks of one more repetition, and of the next stage
+	more, less := "0", "1" // sort keys for repeating the stage again, and for going on to the next stage
 	if !s.greedy {
 		more, less = less, more
 	}
@@ -290,8 +290,7 @@ func (s *stage[T]) isEmpty() bool {
 // conditions holds the numbers of a stage's conditions, or -1 for none.
 type conditions struct{ where, until int32 }
 
-// leave returns the exits that leave a stage. For a greedy stage with Until, it adds a marker edge that stays open
-// until that condition is met.
+// leave returns the exits of a stage. For a greedy stage with Until, it also adds the marker of a [greedyGuard].
 func (c *compiler[T]) leave(s *stage[T], conds conditions, ends []exit) []exit {
 	if !s.greedy || conds.until < 0 || s.least == s.most || c.preferred {
 		return ends
@@ -305,7 +304,7 @@ func (c *compiler[T]) leave(s *stage[T], conds conditions, ends []exit) []exit {
 	return ends
 }
 
-// enter copies edges, which lead into one repetition of a stage, to the state of x.
+// enter connects the exit x to one repetition of a stage, by copying the repetition's entering edges to the state of x.
 func (c *compiler[T]) enter(x exit, edges []edge, how contiguity, gap time.Duration, until int32, group, again bool) {
 	if group && again {
 		c.groups++

@@ -39,7 +39,7 @@ func (d *drawing) id() string {
 	return fmt.Sprintf("s%d", d.ids)
 }
 
-// box opens a box with a title, and returns its id. end closes it.
+// box opens a box with a title, and returns its id. The method end closes the box.
 func (d *drawing) box(title string) string {
 	id := d.id()
 	d.line("subgraph %s[\"%s\"]", id, plan.MermaidText(title))

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// An Option is an option of [Detect] and its variants that is assignable to every [OptionFor].
+// An Option configures [Detect] and its variants, for any event type. It is assignable to every [OptionFor].
 type Option = func(*settings)
 
 // An OptionFor is an option of a detection over events of type V. Pass any [Option], or an option that depends on V:
@@ -19,7 +19,7 @@ type OptionFor[V any] func(*settings)
 
 type settings struct {
 	lateness int64 // ms
-	lenient  bool  // lateness is the default
+	lenient  bool  // Lateness was not given, so the default applies
 	late     any   // func(*kstream.KStream[K, V])
 	limit    int   // 0 means defaultLimit
 	drop     bool
@@ -39,8 +39,8 @@ func settingsOf[O ~Option](options []O) settings {
 // watermark is late. If d is 0, each event is matched when it arrives, and is late only if it is earlier than the last
 // event of its key.
 //
-// Default: events wait for 2 s, or until the input pauses for that long. An event that is further behind is matched
-// when it arrives, as if d were 0.
+// Default: events wait for 2 s of event time, or until the input pauses for 2 s. An event that is more than 2 s behind
+// the watermark is matched when it arrives, as if d were 0.
 func Lateness(d time.Duration) Option {
 	return func(o *settings) { o.lateness, o.lenient = d.Milliseconds(), false }
 }
@@ -60,7 +60,7 @@ const defaultLimit = 10_000
 var ErrTooManyMatches = errors.New("the key would have more than 10,000 partial matches: shorten Within or narrow the conditions, " +
 	"or give the detection a cep.Limit, beyond which the oldest are dropped")
 
-// Late adds a side output for late records, and passes that stream to the function use. Default: late records are
+// Late adds a side output for late records, and passes that stream to the given function. Default: late records are
 // dropped and counted.
 //
 // K must be the input's key type. The compiler checks only V, so another key type is an error of the topology.

@@ -10,8 +10,8 @@ import (
 
 // An origin identifies an event, so that the event is recognized when it is reprocessed after a crash. It consists of
 // the position of the input record, the event's index among the events derived from that record, and a few bits of a
-// hash of the record's topic. A negative origin is unknown: the event comes from a commit or a timer of an upstream
-// operator, or is processed out of offset order.
+// hash of the record's topic. A negative origin means unknown. That happens if an upstream operator emits the event at
+// a commit or from a timer, or if the event is processed out of offset order.
 type origin int64
 
 const nowhere origin = -1

@@ -11,8 +11,8 @@ import (
 // It builds new ones, and holds them until its next call.
 type partials[T any] struct {
 	pattern int32
-	open    []partial[T]  // a heap by first event; it includes the empty match, from which new ones start
-	done    []complete[T] // a heap of complete matches that wait for partial matches that started earlier
+	open    []partial[T]  // a heap, ordered by first event; includes the empty match, from which new ones start
+	done    []complete[T] // a heap of complete matches, held back while a partial match has an earlier start
 	next    int64         // the number of the next event
 }
 
@@ -31,7 +31,7 @@ type partial[T any] struct {
 // A mark is the sequence number of an event within its key, and its time.
 type mark struct{ number, time int64 }
 
-// atStart is the begin of the empty match, which has no first event. It sorts after all other marks in a heap.
+// atStart stands for the first event of the empty match, which has none. It sorts after all other marks in a heap.
 var atStart = mark{math.MaxInt64, math.MaxInt64}
 
 // A node is an event in partial matches. Partial matches with a common prefix share its nodes.
@@ -62,7 +62,7 @@ type result[T any] struct {
 type matcher[T any] struct {
 	*machine[T]
 	cache    *testCache[T]
-	tests    [][]int32   // per condition, the tests that read only the event
+	tests    [][]int32   // for each condition, the numbers of its functions that read only the event
 	draining bool        // no new matches start
 	results  []result[T] // of the last call
 	soonest  int64       // the earliest timeout of the partial matches that the last call created
@@ -190,7 +190,7 @@ func (s *matcher[T]) advance(p *partial[T]) {
 	edges := s.states[p.state].edges
 	next := s.at.number == p.node.number+1
 	open, marks := s.marks(p, next)
-	repeats := uint64(0) // the edges into one more repetition of a group that stay open
+	repeats := uint64(0) // the edges that stay open and start one more repetition of a group
 	for i := range edges {
 		if repeats != 0 && edges[i].repeats != edges[i-1].repeats {
 			s.wait(p, repeats|s.behind(p, i, open, next))
@@ -226,8 +226,8 @@ func (s *matcher[T]) advance(p *partial[T]) {
 	}
 }
 
-// behind returns the open edges, from index i on, that the event does not forbid. They stay open while an earlier edge
-// waits for another repetition of a group.
+// behind returns the open edges, from index i on, that the event does not forbid. The caller keeps them open while the
+// partial match waits for another repetition of a group.
 func (s *matcher[T]) behind(p *partial[T], i int, open uint64, next bool) uint64 {
 	place := &s.states[p.state]
 	open &^= 1<<i - 1 | place.once
@@ -239,7 +239,7 @@ func (s *matcher[T]) behind(p *partial[T], i int, open uint64, next bool) uint64
 	return open
 }
 
-// marks returns the open edges, and the markers among them. A marker is open while a greedy stage still accepts events.
+// marks returns the open edges, and which of them are markers (see [greedyGuard]).
 func (s *matcher[T]) marks(p *partial[T], next bool) (open, marks uint64) {
 	open = p.edges
 	edges := s.states[p.state].edges
@@ -312,8 +312,8 @@ func (s *matcher[T]) meetsOne(conds []int32, n *node[T]) bool {
 	return false
 }
 
-// over returns the time at which a partial match timed out, or MaxInt64 if it has not. The result matches is true if
-// the timeout completes the match, as for a pattern that ends with a negation.
+// over returns the time at which a partial match timed out, or MaxInt64 if it has not. The second result is true if the
+// timeout completes the match, as for a pattern that ends with a negation.
 func (s *matcher[T]) over(p *partial[T], now int64) (at int64, matches bool) {
 	if p.node == nil || p.isDone() {
 		return math.MaxInt64, false
@@ -382,7 +382,8 @@ func (s *matcher[T]) settle() error {
 	return nil
 }
 
-// skipTo returns an event number. Only partial matches that started with that event or later survive the match m.
+// skipTo applies the skip strategy to the match m. Partial matches that started before the returned event number must
+// be discarded.
 func (s *matcher[T]) skipTo(m complete[T]) (int64, error) {
 	if s.skip.kind == skipToNext {
 		return m.begin.number + 1, nil

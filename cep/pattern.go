@@ -23,10 +23,10 @@ type Pattern[T any] struct {
 type contiguity uint8
 
 const (
-	first   contiguity = iota // the first stage of the pattern; in a group, the group's own contiguity applies
-	strict                    // none
-	relaxed                   // events that the next stage does not accept
-	free                      // all
+	first   contiguity = iota // for the first stage; in a group, the group's own contiguity applies
+	strict                    // no events
+	relaxed                   // only events that the next stage does not accept
+	free                      // any events
 )
 
 // A stage accepts one or more events, or forbids events.
@@ -35,7 +35,7 @@ type stage[T any] struct {
 	how   contiguity // relative to the previous event
 	not   bool       // a negation; it covers the next event if strict, else all events up to the next stage
 	where condition[T]
-	among []Pattern[T] // a group, or alternatives; replaces the field where
+	among []Pattern[T] // for a group or alternatives, the nested patterns; the stage then has no condition
 
 	least, most int // repetitions; most is 0 for no limit
 	inner       contiguity
@@ -66,7 +66,7 @@ func when[T any](where func(T) bool) condition[T] {
 
 func (c condition[T]) isSet() bool { return c.alone != nil || c.seen != nil }
 
-// Begin starts a pattern with a stage of the given name. The stage accepts an event if the function where returns true.
+// Begin starts a pattern with a stage of the given name. The stage accepts an event that meets the given condition.
 func Begin[T any](name string, where func(T) bool) Pattern[T] {
 	return Pattern[T]{}.add(stage[T]{name: name, how: first, where: when(where)})
 }
@@ -82,14 +82,14 @@ func (p Pattern[T]) Next(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: strict, where: when(where)})
 }
 
-// FollowedBy adds a stage that accepts the next event that satisfies the function where, and skips other events
-// (relaxed contiguity).
+// FollowedBy adds a stage that accepts the next event that meets the condition, and skips other events (relaxed
+// contiguity).
 func (p Pattern[T]) FollowedBy(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: relaxed, where: when(where)})
 }
 
-// FollowedByAny adds a stage that accepts any later event that satisfies the function where. Each such event leads to a
-// match of its own (non-deterministic relaxed contiguity).
+// FollowedByAny adds a stage that accepts any later event that meets the condition. Each such event leads to a match of
+// its own (non-deterministic relaxed contiguity).
 func (p Pattern[T]) FollowedByAny(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: free, where: when(where)})
 }
@@ -109,13 +109,13 @@ func (p Pattern[T]) FollowedByAnyGroup(patterns ...Pattern[T]) Pattern[T] {
 	return p.add(stage[T]{how: free, among: patterns})
 }
 
-// NotNext requires that the next event does not satisfy the function where.
+// NotNext requires that the next event does not meet the condition.
 func (p Pattern[T]) NotNext(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: strict, not: true, where: when(where)})
 }
 
-// NotFollowedBy requires that no event up to the event of the next stage satisfies the function where. At the end of a
-// pattern it needs [Pattern.Within], and the match is emitted when that time has passed.
+// NotFollowedBy requires that no event meets the condition, up to the event of the next stage. At the end of a pattern
+// it needs [Pattern.Within], and the match is emitted when that time has passed.
 func (p Pattern[T]) NotFollowedBy(name string, where func(T) bool) Pattern[T] {
 	return p.add(stage[T]{name: name, how: relaxed, not: true, where: when(where)})
 }
@@ -176,7 +176,7 @@ func (p Pattern[T]) Combinations() Pattern[T] {
 	return p.last(func(s *stage[T]) { s.inner = free })
 }
 
-// Until ends the repetitions of the stage before the first event that satisfies the function where.
+// Until ends the repetitions of the stage before the first event that meets the condition.
 func (p Pattern[T]) Until(where func(T) bool) Pattern[T] {
 	return p.last(func(s *stage[T]) { s.until.alone = when(where).alone })
 }
@@ -203,8 +203,8 @@ func (p Pattern[T]) Within(d time.Duration) Pattern[T] {
 	return p
 }
 
-// Unbounded confirms that partial matches may wait forever. A pattern without Unbounded, [Pattern.Within] or a [Limit]
-// is rejected, because each event that starts a match would stay in the state.
+// Unbounded confirms that partial matches may wait forever. A pattern needs Unbounded, [Pattern.Within] or a [Limit].
+// Otherwise it is rejected, because its state could grow with each event that starts a match.
 func (p Pattern[T]) Unbounded() Pattern[T] {
 	p.unbounded = true
 	return p

@@ -8,8 +8,8 @@ import (
 )
 
 // This file matches patterns with [Pattern.Preferred]. The partial matches that started with the same event are
-// adjacent in a list, in order of preference. When one of them completes, the less preferred ones are discarded. It
-// becomes the match once all more preferred ones have ended.
+// adjacent in a list, in order of preference. When one of them completes, the less preferred ones are discarded. The
+// complete match is emitted once all more preferred ones have failed.
 
 // isDone is the bit of partial.edges that marks a partial match as complete. The other bits then hold the time of
 // completion.
@@ -59,7 +59,7 @@ func (s *matcher[T]) follow(p *partial[T]) bool {
 		return true
 	}
 	next := s.at.number == p.node.number+1
-	waits := uint64(0) // the edges that stay open and are preferred to the current one
+	waits := uint64(0) // edges before the current one, and so preferred to it, that stay open
 	edges := s.states[p.state].edges
 	for i := range edges {
 		w, bit := &edges[i], uint64(1)<<i
@@ -138,9 +138,9 @@ func (s *matcher[T]) reachPreferred(n *node[T], begin mark, to int32) bool {
 	return ends >= 0
 }
 
-// add adds a partial match. It removes the edges that a more preferred partial match in the same state also has open,
-// because both would have the same outcome. It removes none if the outcome may differ: if a time limit counts from the
-// last event, or if a condition reads the match.
+// add adds the partial match p. If a more preferred partial match in the same state has an edge open, p does not need
+// that edge, since following it would have the same outcome. So add closes such edges in p. It keeps them if a time
+// limit counts from the last event or a condition reads the match, because the outcomes may then differ.
 func (s *matcher[T]) add(p partial[T]) {
 	if !s.looksBack && s.states[p.state].gap == 0 {
 		for i := len(s.open) - 1; i >= 0 && s.open[i].begin == p.begin; i-- {

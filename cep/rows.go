@@ -24,10 +24,11 @@ import (
 //	early  1 | time | number | key   1 | event, or 3 | headers | event
 //	key    2 | key                   2 | timer | time and origin of the last event | partial matches of each pattern
 //
-// In a key, time and number take 8 bytes each, and sort in descending order.
+// The digits are single bytes. In a key, the time and the event's number take 8 bytes each, and sort in descending
+// order.
 //
-// A commit writes the rows in key order, so an unfinished commit leaves a prefix of them in the changelog. There may
-// then be timers with nothing to do, but no partial match without a timer.
+// A commit writes the rows in key order, so timers come first. If a crash interrupts the commit, the changelog may have
+// timers without partial matches, but never a partial match without its timer.
 const (
 	timerRow = iota
 	earlyRow

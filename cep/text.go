@@ -32,8 +32,8 @@ func IfSeen[T any](where func(event T, m Match[T]) bool) Condition[T] {
 //		"failed": cep.If(failed), "reset": cep.If(reset), "succeeded": cep.If(succeeded), "abroad": cep.IfSeen(abroad),
 //	})
 //
-// A stage is named after its first condition, unless a name and a colon precede it: first:failed. [Pattern.String]
-// returns the text of a pattern.
+// A stage is named after its first condition. To give it another name, write name:condition. [Pattern.String] returns
+// the text of a pattern.
 //
 //	a, b                  Next
 //	a -> b                FollowedBy
@@ -54,7 +54,8 @@ func IfSeen[T any](where func(event T, m Match[T]) bool) Condition[T] {
 //	within 10m            Within
 //	unbounded             Unbounded
 //	preferred             Preferred
-//	skip to next          AfterMatch: also past last, to first a, to last a; and then: or fail
+//	skip to next          AfterMatch; also: skip past last, skip to first a, skip to last a
+//	or fail               Skip.OrFail, after a skip
 //
 // A syntax error shows its position in the text.
 func Parse[T any](text string, conditions Conditions[T]) (Pattern[T], error) {

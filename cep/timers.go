@@ -14,8 +14,8 @@ import (
 )
 
 // A Detect operator keeps two kinds of rows in order of time: buffered events that wait for earlier ones, and one timer
-// for each key whose partial matches can time out. A timer is no later than the first timeout of its key. If a partial
-// match ends before its timeout, the timer is not moved. It is set again when it fires.
+// for each key whose partial matches can time out. A timer fires at or before the first timeout of its key. It may be
+// early, because it is not moved when a partial match ends. After it fires, it is set to the next timeout.
 
 // advance does the work that is due by now: it matches buffered events, and then ends timed-out partial matches.
 func (d *detection[K, V]) advance(now int64) error {
@@ -155,8 +155,8 @@ func scan[K, V any](store *statestore.KeyValueStore[rowKey[K], *row[V]], kind by
 	return sc.Err()
 }
 
-// loadPresent fills the key filter from the store. If there are too many keys, or some cannot be read, every event
-// looks its key up in the store, which also reports the read error.
+// loadPresent fills the filter of the keys that have partial matches. If the store has too many keys, or some cannot be
+// read, the filter lets every key pass. A later lookup then reports the read error.
 func (d *detection[K, V]) loadPresent() {
 	err := scan(d.store, keyRow, rowsFrom[K](keyRow, allTimes), statestore.Backward, func(at rowKey[K]) bool {
 		if d.present.n == mostCounts/8 || d.present.add(at.key) != nil {
