@@ -46,7 +46,7 @@ func read(d *jsontext.Decoder, p any) error {
 	return json.Unmarshal(text, p)
 }
 
-// quotes reports whether options include the ",string" option of a struct tag, which does not apply to a V.
+// quotes reports whether the options include ",string" from a struct tag. A V ignores that option.
 func quotes(options jsonv2.Options) bool {
 	quoted, _ := jsonv2.GetOption(options, jsonv2.StringifyNumbers)
 	return quoted

@@ -73,11 +73,11 @@ func (s Serde[T]) Encode(v T) ([]byte, error) {
 	return s.Append([]byte{}, v)
 }
 
-// Wrap returns wrap(inner). Use it to build a serde from another one, because the inner serde depends on where it is
-// used: in a store it also keeps the zones of times, and with a schema registry it derives its subject from the topic.
-// The function wrap is therefore called again for each topic and store that uses the result.
+// Wrap builds a serde from another one: it returns wrap(inner). The inner serde depends on where it is used. In a store
+// it also keeps time zones, and with a schema registry it derives its subject from the topic. So Wrap calls the given
+// function again for each topic and store that uses the result.
 //
-// If inner uses a schema registry, the bytes of the result should begin with the bytes of inner. The engine can then fetch
+// If the inner serde uses a schema registry, put its bytes at the start of the new encoding. The engine can then fetch
 // schemas before it processes the records.
 func Wrap[T, U any](inner Serde[T], wrap func(Serde[T]) Serde[U]) Serde[U] {
 	return restore[U](erase(inner).Wrap(func(inner serdecore.Untyped) serdecore.Untyped { return erase(wrap(restore[T](inner))) }))

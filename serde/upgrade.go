@@ -11,15 +11,15 @@ import "github.com/millrace/millrace/internal/encoding/serdecore"
 //		return Total{Cents: 100 * old.Euros}
 //	})))
 //
-// In the earlier versions, type A may have had the name that B has now.
+// The old type may have been renamed: in the example, TotalV1 may have been called Total.
 //
 // In stores and repartition topics, each new value begins with a 9-byte version marker. A value without the marker is decoded
 // as an A and passed to f. A row stays in the old format until it is written again. So f may be called several times for a
 // row, on any goroutine, and must be a pure function. Keep the upgrade in the program for as long as the store exists. To add
 // the next upgrade, use [Serde.Then].
 //
-// A topic with this serde reads and writes plain values of B, and passes the upgrade on to the stores that hold its records.
-// Keys cannot be upgraded.
+// In an ordinary topic, this serde reads and writes values of B without a marker. The upgrade still applies to the
+// stores that hold the topic's records. Keys cannot be upgraded.
 func Upgrade[A, B any](f func(A) B) Serde[B] {
 	return restore[A](serdecore.Found(serdecore.TypeOf[A]())).Then(f)
 }

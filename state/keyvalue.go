@@ -83,9 +83,9 @@ func (s *KeyValueStore[K, V]) All(o Order) *Scan[K, V] {
 // Numbers, times and strings are in their natural order, and other keys in the order of their encodings. If the encoding does
 // not preserve the order of the keys, as with JSON and most structs, a scan with a bound fails with [ErrUnordered].
 //
-// Windowed keys are ordered by key, then by window. If one such key is another key followed by zero bytes, their rows are
-// stored out of order. Range corrects that across up to 16,384 rows. Beyond that, it fails with ErrUnordered before it would
-// skip a row; Prefix still reads the rows in their stored order.
+// Windowed keys are ordered by key, then by window. If two keys differ only in trailing zero bytes, such as "a" and
+// "a\x00", their rows are stored out of order. Range sorts up to 16,384 such rows. With more, it fails with
+// ErrUnordered rather than skip a row. Prefix can still read them, in their stored order.
 //
 // A scan has to step over the deleted keys between its bounds. Once that has become expensive, the store keeps its
 // existing rows sorted in memory, and scans read only those. The rows must fit in an eighth of the store's cache.

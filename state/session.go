@@ -75,8 +75,8 @@ func (s *SessionStore[K, V]) Remove(key K, start, end, timestamp int64) (bool, e
 	return (*statestore.SessionStore[K, V])(s).Remove(key, start, end, timestamp)
 }
 
-// FindSessions scans the sessions of key that end at or after earliestEnd and start at or before latestStart, in order of end,
-// then start. To find the sessions that a record at time t merges, pass t-gap and t+gap.
+// FindSessions scans the sessions of key that end at or after earliestEnd and start at or before latestStart, in order
+// of end, then start. To find the sessions that a record at time t joins together, pass t-gap and t+gap.
 func (s *SessionStore[K, V]) FindSessions(key K, earliestEnd, latestStart int64, o Order) *SessionScan[K, V] {
 	return (*SessionScan[K, V])((*statestore.SessionStore[K, V])(s).FindSessions(key, earliestEnd, latestStart, statestore.Order(o)))
 }

@@ -42,9 +42,10 @@ func (h Versioned[K, V]) History() time.Duration { return statestore.DefinitionO
 // Latest returns the handle of the key-value store that holds the latest values. It has the name of the versioned store.
 func (h Versioned[K, V]) Latest() KV[K, V] { return KV[K, V](h) }
 
-// A VersionedStore holds the latest value of each key, and its earlier values for the duration of the history. Values may be put
-// in any order of time. The history is measured back from the highest timestamp that the store has seen. A value that is older
-// is rejected, even if its key has no later value. The package comment has the rules for all stores.
+// A VersionedStore holds the latest value of each key, and its earlier values for the duration of the history. Values
+// may be put in any order of time. The history is measured back from the highest timestamp that the store has seen. A
+// value from before the history is rejected, even if its key has no later value. The package comment has the rules for
+// all stores.
 type VersionedStore[K, V any] statestore.VersionedStore[K, V]
 
 // A Version is a value and the interval in which it is valid.

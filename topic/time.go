@@ -16,18 +16,18 @@ import (
 // A record with a time before 1970, such as the zero time of a missing field, is handled by the policy for records that cannot
 // be decoded.
 //
-// The function field is not called for a null value. The event time of a tombstone is derived from the record with the
-// latest event time in its partition: it is that event time, plus the difference between the timestamps of the two
-// records.
+// The given function is not called for a tombstone, which has no value. Its event time is estimated from the record
+// with the latest event time in its partition. If the tombstone's timestamp is 5 s after that record's timestamp, its
+// event time is 5 s after that record's event time.
 func (t Topic[K, V]) Time(field func(V) time.Time) Topic[K, V] {
 	return Topic[K, V](topicdef.Ref(t).Definition().WithTime(field, func(value any) time.Time { return field(*value.(*V)) }).Ref())
 }
 
 // TimeFromTimestamps returns a copy of t that declares the timestamps of its records to be their event times.
 //
-// Timestamps are the default event time, so the declaration matters in one case only: a join of a table with a stream that
-// takes its time from a field. Without a declared time, the table is read to its end first. With one, the stream and the
-// table are merged in order of event time.
+// Timestamps are the default event time, so the declaration matters in one case only: t is read as a table, and joined
+// with a stream that uses [Topic.Time]. With the declaration, the records of the stream and the table are merged in
+// order of event time. Without it, the table is read to its end first.
 func (t Topic[K, V]) TimeFromTimestamps() Topic[K, V] {
 	return Topic[K, V](topicdef.Ref(t).Definition().WithTime(nil, nil).Ref())
 }

@@ -12,8 +12,8 @@ import (
 // NoKey is the key type of a topic whose keys are irrelevant. Any key, including null, is read as a NoKey, and a NoKey is
 // written as null. Such records need a new key before they can be grouped.
 //
-// The exceptions are [Of] and [Matching], which treat NoKey as one key that all records share. They write that key, so all
-// records go to one partition, and a table of these records has one row.
+// With [Of] and [Matching], a NoKey is written as one fixed key instead of null. All records then go to one partition,
+// and a table of these records has one row.
 type NoKey struct{}
 
 // Unkeyed returns the topic with the given name, whose keys are ignored. Values are encoded as in [Of].

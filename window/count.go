@@ -8,13 +8,13 @@ import (
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// A CountSpec defines windows of n records per key, where n is set by [Count] and m by [CountSpec.Every]. Records count
-// in partition order, whatever their timestamps. A window starts with every m-th record of a key, and is complete when
-// it has n records or when it times out.
+// A CountSpec defines windows of n records per key. A new window starts with every m-th record of a key, and is
+// complete when it has n records or when it times out. [Count] sets n, and [CountSpec.Every] sets m. Records are
+// counted in partition order, whatever their timestamps.
 //
 // It differs from countWindow(n, m) of Flink in three ways:
-//   - Flink emits the last n records at every m-th record, so its first results cover fewer records and look like the
-//     others. Here only complete windows are emitted, unless [OnUpdate] is chosen.
+//   - Flink emits the last n records at every m-th record, so its first results silently cover fewer than n records.
+//     Here only complete windows are emitted, unless [OnUpdate] is chosen.
 //   - Flink's windows have no timeout, so the last records of an idle key stay in the state and are never emitted. See
 //     [CountSpec.OrAfter].
 //   - Flink stores n records and reads them all for each result. Here an aggregator that can merge stores n/m partial

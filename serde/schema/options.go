@@ -53,8 +53,8 @@ func Name(full string) Option {
 	})
 }
 
-// StoredAs sets the name that stores record for the format of the values. After you rename a record, pass its old name to
-// keep the existing stores. Default: the name of the record without its namespace.
+// StoredAs sets the name under which state stores identify the format of the values. If you rename a schema's record
+// type, pass its old name to keep the existing stores. Default: the name of the record type without its namespace.
 func StoredAs(name string) Option {
 	return option(func(o *schemaclient.Options) {
 		o.Once("stored name")

@@ -54,9 +54,9 @@ func WriteBuffer(bytes int64) Option {
 	return option(func(b *backend) { b.memtableBytes, b.chosen = bytes, true })
 }
 
-// budgetLimits derives the sizes of the block cache and the memtables from b. Pebble charges memtables to the block
-// cache, so the cache gets the budget's shares for both, less an allowance for the fragmentation of malloc. One
-// memtable gets at most a sixteenth of the share for memtables.
+// budgetLimits derives the sizes of the block cache and the memtables from b. Pebble counts memtables as part of the
+// block cache, so the cache gets the budget of both, minus an allowance for the fragmentation of malloc. One memtable
+// gets at most a sixteenth of the budget for memtables.
 func budgetLimits(b *statestore.Budget) Option {
 	return option(func(to *backend) {
 		to.cacheBytes = (b.BlockCache() + b.WriteBuffers()) / 8 * 5
@@ -78,7 +78,7 @@ func At(dir string, opts ...Option) state.Backend {
 type backend struct {
 	root                      *storedir.Root
 	cacheBytes, memtableBytes int64
-	chosen                    bool // options have set the sizes, so UseBudget leaves them
+	chosen                    bool // options have set the sizes, so UseBudget does not change them
 
 	mu    sync.Mutex
 	cache *pebble.Cache // created by the first Open

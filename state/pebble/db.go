@@ -23,10 +23,10 @@ import (
 //	key                     value
 //	store number | 0        the header of the store
 //	store number | 1 | key  the value of that key in the store
-//	0 uint32 | name         the number of the store with this name
+//	0 as a uint32 | name    the number of the store with this name
 //
-// A store gets its number when it is first requested. Writes become durable in order, but an ingested table may
-// overtake them, so the number is flushed before the store's first table is ingested.
+// A store gets its number when it is first requested. The number is flushed before the store's first table is ingested,
+// because an ingested table may become durable before earlier writes do.
 type db struct {
 	dir     string
 	fs      vfs.FS

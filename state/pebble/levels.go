@@ -13,16 +13,16 @@ const (
 	// At lazyTables tables, Pebble starts a compaction, which rewrites the whole level below. The number can be high
 	// because Bloom filters let lookups skip tables. If scans read many tables, Pebble compacts them earlier.
 	lazyTables = 6
-	// At maxNewTables, compaction has fallen behind and Load stops ingesting tables. Pebble stalls ordinary writes a
-	// little later, but would ingest any number of tables.
+	// At maxNewTables, compaction has fallen behind, and Load stops ingesting tables. Pebble has no such limit itself:
+	// it stalls only ordinary writes, at a slightly higher number.
 	maxNewTables = 16
 )
 
 const (
 	filterBits = 10       // per key
 	indexBytes = 32 << 10 // size of an index block
-	// plainBytes is the size up to which a DB is not compressed. Up to this size, each compaction of level 0 rewrites
-	// the last level.
+	// plainBytes is the size up to which a DB is not compressed. In so small a DB, each compaction of level 0 rewrites
+	// the last level, and would have to compress it again.
 	plainBytes = 64 << 20
 )
 

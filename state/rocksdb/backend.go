@@ -11,9 +11,9 @@
 //
 // # Memory
 //
-// All databases of a backend share one cache, to which their memtables and the indexes and filters of their tables are
-// charged. The cache does not cover about 100 KiB per database, the working memory of flushes and compactions (two at a
-// time, a few MiB each), or the freed memory that malloc retains.
+// All databases of a backend share one cache. Their memtables, and the indexes and filters of their tables, count
+// toward its size. Outside the cache are about 100 KiB per database, the working memory of flushes and compactions (two
+// at a time, a few MiB each), and the freed memory that malloc retains.
 //
 // With glibc, that retained memory grows with the number of threads, so millrace.Main tunes malloc. A program that does
 // not use Main should run with MALLOC_ARENA_MAX=1, MALLOC_MMAP_THRESHOLD_=32768 and MALLOC_TRIM_THRESHOLD_=1048576 in
@@ -51,7 +51,7 @@ type limits struct {
 	blockCache, writeBuffers int64
 
 	dbs    int64 // number of DBs that share them, or 0 if unknown
-	chosen bool  // options have set the limits, so UseBudget leaves them
+	chosen bool  // options have set the limits, so UseBudget does not change them
 }
 
 // memtable returns the size in bytes of one store's memtable. Each memtable allocates structures in proportion to that

@@ -30,7 +30,7 @@ type base struct {
 	family    *grocksdb.ColumnFamilyHandle
 	unflushed atomic.Int64
 	pending   atomic.Bool  // something was applied since the last Flush, even if only a header
-	scans     atomic.Int64 // iterators since the last loaded table
+	scans     atomic.Int64 // iterators opened since the last bulk load
 	lazy      bool         // see paceCompaction
 	spare     spare
 }
@@ -146,8 +146,8 @@ func (b *base) apply(w *statestore.Writes, h statestore.Header) error {
 	return b.flush()
 }
 
-// Load implements [statestore.BackingStore]. A large load becomes one table, including the header, which is ingested atomically
-// and is durable at once, unless compaction has fallen behind.
+// Load implements [statestore.BackingStore]. A large load is written as one table file, together with the header. The
+// DB ingests that file atomically and durably. If compaction has fallen behind, Load makes ordinary writes instead.
 func (b *base) Load(w *statestore.Writes, h statestore.Header) error {
 	if !b.db.gate.Enter() {
 		return statestore.ErrClosed

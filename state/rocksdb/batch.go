@@ -11,22 +11,23 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// The kinds of write batch entries that name their column family (WriteBatch and ValueType in RocksDB's dbformat.h).
+// The type codes of the entries in a write batch, in the variants with a column family (ValueType in dbformat.h).
 const (
 	entryDelete      = 0x04
 	entryPut         = 0x05
 	entryDeleteRange = 0x0e
 )
 
-// batchHead is the size of a write batch's header: sequence number uint64 | entries uint32, little-endian. RocksDB
-// assigns the sequence number when it writes the batch.
+// batchHead is the size of a write batch's header: a uint64 sequence number and a uint32 count of entries, both
+// little-endian. RocksDB assigns the sequence number when it writes the batch.
 const batchHead = 8 + 4
 
 // A batch is a write batch for one column family, in RocksDB's in-memory format. After the header, each entry is
 //
-//	kind | family | length, key | length, value or end of the range
+//	kind | family | key length | key | value length | value
 //
-// with numbers as varints. Building it in Go costs one cgo call per batch instead of one per entry.
+// with numbers as varints. A deletion has no value, and a range deletion has the end of the range as its value.
+// Building the batch in Go costs one cgo call per batch instead of one per entry.
 type batch struct {
 	family uint32
 	n      uint32

@@ -10,8 +10,8 @@ import "strconv"
 const (
 	eagerTables = 4 // triggers a compaction; RocksDB's default
 	lazyTables  = 8 // triggers a compaction in a store that is rarely scanned
-	// At maxNewTables, compaction has fallen behind and Load stops ingesting tables. RocksDB then slows ordinary
-	// writes, but would ingest any number of tables.
+	// At maxNewTables, compaction has fallen behind, and Load stops ingesting tables. RocksDB has no such limit itself:
+	// it slows only ordinary writes.
 	maxNewTables = 16
 )
 
@@ -29,8 +29,8 @@ func (b *base) newTables() int {
 // cost per row. Waiting slows scans, which read a block of each table. It hardly slows lookups, which skip tables by
 // their Bloom filters.
 //
-// Each change of the trigger writes an options file, so the change is put off until level 0 is two tables short of
-// eagerTables. One load may add two tables, because it may also flush the memtable.
+// Each change of the trigger writes an options file, so the change waits until this load could reach eagerTables. A
+// load can add two tables, because it may also flush the memtable.
 func (b *base) paceCompaction(rows int) {
 	lazy := b.scans.Swap(0)*rowsPerScan < int64(rows)
 	if lazy == b.lazy || b.newTables() < eagerTables-2 {

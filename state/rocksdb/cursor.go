@@ -12,9 +12,9 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// A cursor is a RocksDB iterator. It has a sub-iterator for each table, so creating and destroying one costs as much as
-// a short scan. So each scan reuses the cursor of the previous scan, with new bounds, unless the backing store was
-// written in between. Such writes are rare.
+// A cursor is a RocksDB iterator. Creating and destroying one costs as much as a short scan, because it has a
+// sub-iterator for each table. So each scan reuses the cursor of the previous scan, with new bounds. A write to the
+// backing store prevents that reuse, but such writes are rare.
 type cursor struct {
 	it       *grocksdb.Iterator
 	native   nativeIterator // the iterator's C handle

@@ -26,8 +26,8 @@ const built = true
 type shared struct {
 	cache   *grocksdb.Cache
 	buffers *grocksdb.WriteBufferManager
-	// maxBuffers is the memtable memory at which writers wait for a flush. It leaves half of the block cache for
-	// blocks.
+	// maxBuffers is the total size of the memtables at which writers wait for a flush. Memtables count toward the
+	// cache's size, and this limit leaves half of the block cache for blocks.
 	maxBuffers int64
 	memtable   int64
 
@@ -53,9 +53,8 @@ const (
 	readaheadBytes = 256 << 10
 	// partitionBytes is the size of the partitions of filters and indexes. It is below malloc's mmap threshold.
 	partitionBytes = 24 << 10
-	// A DB with at least manyTables tables is opened by tableOpeners threads. A smaller DB is not, because RocksDB
-	// starts all these threads for each column family, even an empty one. That would add about half to the cost of
-	// opening it.
+	// A DB with at least manyTables tables is opened by tableOpeners threads. For a smaller DB, the threads would make
+	// opening about 50% slower, because RocksDB starts them all for each column family, even an empty one.
 	manyTables, tableOpeners = 32, 16
 )
 
@@ -138,8 +137,8 @@ func (s *shared) setOptions(l limits) {
 	s.opts.CompactionReadaheadSize(readaheadBytes)
 }
 
-// readOf returns the options for a read of the given number of keys. If the block cache is full, only one in fillEvery
-// long reads adds its blocks to it. Most such blocks would be evicted unused, and hot ones are still added soon.
+// readOf returns the options for a read of the given number of keys. If the block cache is full, most reads of many
+// keys add no blocks to it, since these would be evicted unused. One such read in fillEvery does, so hot blocks get in.
 func (s *shared) readOf(keys int) *grocksdb.ReadOptions {
 	const fillEvery = 8
 	if keys > lookupKeys && rand.IntN(fillEvery) > 0 && s.cache.GetUsage() > s.cache.GetCapacity()/8*7 {

@@ -117,8 +117,7 @@ type lookup struct {
 
 var lookups = sync.Pool{New: func() any { return new(lookup) }}
 
-// read looks up between 1 and lookupKeys keys, and passes every result to the function each. It stops at the first
-// error.
+// read looks up between 1 and lookupKeys keys, and passes every result to the callback. It stops at the first error.
 func (l *lookup) read(b *base, o *grocksdb.ReadOptions, keys [][]byte, sorted bool, each func(i int, value []byte, ok bool)) error {
 	l.keys = l.keys[:0]
 	for i, key := range keys {

@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// plainFirstBytes is the size up to which even the first table of a backing store is a plain one: see writeTable.
+// plainFirstBytes is the size up to which even a store's first table is written uncompressed: see writeTable.
 const plainFirstBytes = 16 << 20
 
 // writeTable writes the rows of a bulk load to a table file.
 //
-// The first table of a store goes to the last level, and may stay there for long. Later tables go to level 0, which
-// every lookup checks, and are soon compacted. The cache pins the filter and index of a level 0 table that is no larger
-// than a memtable. So such a table is written as a plain one: uncompressed, with an unpartitioned filter and index,
-// which is faster to write and to search.
+// A table that is no larger than a memtable is usually written in plain form: uncompressed, with an unpartitioned
+// filter and index. That is faster to write and to search. It suits level 0, where the cache pins the filter and index
+// of such a table, and a compaction soon rewrites it. The first table of a store goes to the last level instead, and
+// may stay there for long. So it is plain only up to plainFirstBytes.
 func (b *base) writeTable(w *statestore.Writes, h statestore.Header) error {
 	opts := b.db.shared.opts
 	if w.Bytes() <= b.db.shared.memtable && (w.Bytes() <= plainFirstBytes || b.About() > 0) {
