@@ -50,8 +50,8 @@ func (e *RecordError) Unwrap() error { return e.Err }
 type PanicError struct {
 	Value any    // the argument of panic
 	Site  string // file:line of the innermost call outside Millrace and the Go runtime
-	// Stack has the format of [runtime/debug.Stack]. If the same call chain panics again, the goroutine and the
-	// arguments may be those of the first panic.
+	// Stack has the format of [runtime/debug.Stack]. If the same call chain panics again, Stack may show the goroutine
+	// and the arguments of the first panic.
 	Stack []byte
 }
 
@@ -73,7 +73,7 @@ func (e *PanicError) Unwrap() error {
 type StoreChangedError struct {
 	App, Store, Changelog string
 	Task                  TaskID
-	Was, Is               string // the store's kind and encodings; Was is "" if it is unknown
+	Was, Is               string // the store's old and new kind and encodings; Was is "" if unknown
 
 	Newer    bool     // a later version of the program upgraded the store
 	Fields   []string // the changes of the stored type that would lose data, if the encodings are the same

@@ -44,17 +44,17 @@ type Driver struct {
 	plan    *plan.Plan
 	subs    map[*plan.Sub][]*task.Task // by partition
 	tasks   []*task.Task
-	now     int64 // the time of day, in ms since the Unix epoch
+	now     int64 // the wall-clock time, in ms since the Unix epoch
 
-	partitions int32 // of each topic that counts does not have
+	partitions int32 // the partition count of each topic that is not in counts
 	counts     map[string]int32
 	topics     map[string]*log
-	backlog    []*input // those with loaded records
+	backlog    []*input // the inputs that have loaded records left
 	pending    []pendingRecord
 	timers     []timer
-	instant    plan.Instant // of the record in hand
+	instant    plan.Instant // the event-time position of the record that is being processed
 	written    int          // records that tasks have written
-	loaded     bool         // the last records were, and not piped
+	loaded     bool         // the test's latest records came from Load, not from Pipe
 	finished   bool
 }
 

@@ -115,7 +115,7 @@ func (d *Driver) cores(name string) (cores []statestore.Core) {
 	return cores
 }
 
-// appendEntries reads a scan to its end. entry returns the current entry.
+// appendEntries reads a scan to its end, and appends to all what the function entry returns for each row.
 func appendEntries[E any](all []E, d *Driver, store string, sc scan, entry func() E) []E {
 	d.tb.Helper()
 	for sc.Next() {

@@ -13,14 +13,14 @@ import (
 // changelog record is not such a row.
 type RowKey func(*plan.Raw) ([]byte, bool)
 
-// The number of bytes that follow the record key in the row keys of windows and sessions.
+// The number of bytes that follow the record key in the row key of a window and of a session.
 const (
 	WindowEnd  = 8 + 4
 	SessionEnd = 8 + 8
 )
 
-// RowKeys has a RowKey for each format whose row keys contain the record key. docs/reference/store.md describes the
-// formats.
+// RowKeys has a RowKey for each format whose row keys contain the record key. Each pair of numbers is a value of type
+// margins. docs/reference/store.md describes the formats.
 var RowKeys = map[plan.RowFormat]RowKey{
 	plan.KeyValueRows:     margins{}.key,
 	plan.WindowRows:       margins{0, WindowEnd}.key,
@@ -80,7 +80,7 @@ func foreignKey(r *plan.Raw) ([]byte, bool) {
 	return front(r.Key[4:], r.Key)
 }
 
-// front returns the first n bytes of b, where n is the uint32 at the start of length.
+// front returns the first n bytes of b. It reads n as a uint32 from the start of the slice length.
 func front(b, length []byte) ([]byte, bool) {
 	n := binary.BigEndian.Uint32(length)
 	if uint64(n) > uint64(len(b)) {

@@ -12,7 +12,7 @@ import (
 func (l *Layout) Windows() []Store {
 	formats := []plan.RowFormat{plan.WindowRows, plan.SliceRows, plan.SessionRows, plan.CountRows}
 	return slices.DeleteFunc(slices.Clone(l.Stores), func(s Store) bool {
-		// The history of a versioned table has the format of windows.
+		// The store with a versioned table's history has the row format of windows, but must not be listed.
 		history := slices.ContainsFunc(l.Stores, func(table Store) bool {
 			return table.Rows.Format == plan.KeyValueRows && table.Name+"-history" == s.Name
 		})
