@@ -66,11 +66,7 @@ func (c comparison) globalStore(it *Item, old, now *store) {
 func (c comparison) keptStore(it *Item, old, now *store) {
 	if c.detailed {
 		c.checkFormat(it, old, now)
-<<<<<<< ours
 	} else if storeformat.Upgrades(storeformat.WithoutSlices(now.Encodings)) > 0 { // a release that describes only names has no upgrades
-=======
-	} else if storeformat.Upgrades(now.Encodings) > 0 { // releases that describe only names lack serde.Upgrade
->>>>>>> theirs
 		upgrade(it)
 	} else if storeformat.HasSlices(now.Encodings) {
 		addSlices(it)
@@ -98,8 +94,8 @@ func (c comparison) keptStore(it *Item, old, now *store) {
 	}
 }
 
-// resegmented finds the tasks that must rebuild their state from the changelogs because the length of a store's time
-// segments changes. The map's value is the name of that store.
+// resegmented finds the tasks whose state directories are set aside because a store's segments change. It maps them to
+// the name of that store.
 func resegmented(old, now *version) map[*tasks]string {
 	found := map[*tasks]string{}
 	for name, is := range now.stores {
