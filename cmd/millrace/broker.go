@@ -153,8 +153,8 @@ func (flags *brokerFlags) apply(cfg *broker.Config, logs io.Writer) error {
 // groups, and the key table of log compaction.
 const heapBase = 256 << 20
 
-// heapLimit returns the limit to pass to debug.SetMemoryLimit, or 0 to leave the limit unchanged. It chooses no default
-// limit if the user has set GOMEMLIMIT, or if the broker has no --data and so keeps all records in the heap.
+// heapLimit returns the limit to pass to debug.SetMemoryLimit, or 0 to leave the limit unchanged. There is no default
+// limit if GOMEMLIMIT is set. There is also none without --data, because the heap then holds all records.
 func (flags *brokerFlags) heapLimit(cfg *broker.Config) int64 {
 	switch {
 	case flags.memoryLimit < 0:

@@ -73,8 +73,8 @@ func (c *clusterFlags) begin(cfg *broker.Config, f *pflag.FlagSet) error {
 	return nil
 }
 
-// settleCluster completes cfg after the broker configs are applied. If no flag or config has set the address for
-// clients, that address gets the same host as the listener for other brokers.
+// settleCluster completes cfg after the broker configs are applied. By default, the broker listens for clients on the
+// same host as for other brokers.
 func settleCluster(ctx context.Context, cfg *broker.Config) error {
 	if len(cfg.Cluster.Peers) > 0 && cfg.Dir == "" {
 		return cli.Usagef("--cluster needs --data: without it this broker would replace the one that ran here before, and lose all data on exit")

@@ -12,9 +12,8 @@ import (
 
 var errStarting = errors.New("the broker is starting: it is recovering its logs, or waiting for the other brokers of its cluster")
 
-// openMonitored opens a broker, which may wait a long time for its cluster. During the wait it serves health probes and
-// process metrics at addr, unless addr is empty. These metrics name no topic or user. The result bound is addr with the
-// port that was actually used.
+// openMonitored opens a broker, which may wait a long time for its cluster. Meanwhile it serves health probes and
+// process metrics at addr, unless addr is empty. It also returns addr with the port that was actually used.
 func openMonitored(ctx context.Context, cfg broker.Config, addr string) (b *broker.Broker, bound string, err error) {
 	m, err := monitor.Listen(addr, monitor.NewRegistry(), cfg.Logger)
 	if err != nil {

@@ -37,7 +37,7 @@ func (flags *brokerFlags) configure(ctx context.Context, cfg *broker.Config, f *
 	for i, s := range flags.set {
 		name, value, ok := cli.CutProperty(s)
 		if !ok {
-			return fmt.Errorf("--set number %d: want name=value", i+1) // the argument may be a secret, so it is not quoted
+			return fmt.Errorf("--set number %d: want name=value", i+1) // the error omits the argument, which may be a secret
 		}
 		if err := cfg.Set(name, value); err != nil {
 			return fmt.Errorf("--set: %w", err)
@@ -69,7 +69,7 @@ func setProperty(cfg *broker.Config, name, value string) error {
 	}
 	err := cfg.Set(name, value)
 	if errors.Is(err, broker.ErrUnknownProperty) && !strings.Contains(name, ".") && name != strings.ToLower(name) {
-		return errors.New("want name=value, or a backslash at the end of the line before") // the line may be part of a private key, so it is not quoted
+		return errors.New("want name=value, or a backslash at the end of the line before") // the error omits the line, which may be part of a private key
 	}
 	return err
 }

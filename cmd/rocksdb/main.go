@@ -110,8 +110,8 @@ func exports(pairs ...string) string {
 	return lines.String()
 }
 
-// withTags returns goflags with tags added to its existing tags. A -tags flag on the go command line overrides them
-// all.
+// withTags returns goflags, a value of GOFLAGS, with tags added to its -tags flag. A -tags flag on the go command line
+// overrides them all.
 func withTags(goflags, tags string) string {
 	all, kept := strings.Split(tags, ","), []string{}
 	for f := range strings.FieldsSeq(goflags) {
@@ -146,7 +146,7 @@ func before(ours, flags string) string {
 	return strings.TrimSpace(ours + " " + flags)
 }
 
-// word quotes s as one field of a list, as package cmd/internal/quoted splits it.
+// word quotes s as one field of a variable such as CGO_LDFLAGS, by the rules of the go command.
 func word(s string) string {
 	if strings.ContainsAny(s, " \t\n") {
 		return `"` + s + `"`

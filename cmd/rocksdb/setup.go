@@ -129,8 +129,7 @@ func (s *setup) build(ctx context.Context, dir, member, library string) error {
 	return s.place(made, dir, filepath.Join(tmp, "old"))
 }
 
-// place moves the newly built directory to dir. If dir already exists, built from other pins, place first moves it to
-// the path old.
+// place renames the newly built directory to dir. If an outdated dir exists, it is first moved to the path old.
 func (s *setup) place(made, dir, old string) error {
 	if err := os.Rename(dir, old); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("replace %s: %w", dir, err)
@@ -216,8 +215,7 @@ func (s *setup) adapt(ctx context.Context, file string) error {
 			}
 		}
 	case "linux":
-		// libstdc++.so comes with g++. With only gcc installed there is just libstdc++.so.6, which works as well, so a
-		// linker script points to it.
+		// Only g++ installs libstdc++.so. Without it, write a linker script that points to libstdc++.so.6.
 		out, err := s.run(ctx, "", "", s.host.cc, "-print-file-name=libstdc++.so")
 		if err == nil && filepath.IsAbs(strings.TrimSpace(string(out))) {
 			return nil

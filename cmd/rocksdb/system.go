@@ -48,8 +48,8 @@ func findSystem(prefix, version string) (flags, bool) {
 	return flags{}, false
 }
 
-// holds returns the path of librocksdb in dir if it has the given version, or else "". The file that the linker looks
-// for is a symlink to a file such as librocksdb.so.10.1.3 or librocksdb.10.1.3.dylib.
+// holds returns the path of librocksdb in dir if the library has the given version, or else "". It takes the version
+// from the target of the symlink, such as librocksdb.so.10.1.3 or librocksdb.10.1.3.dylib.
 func holds(dir, version string) string {
 	for _, name := range []string{"librocksdb.so", "librocksdb.dylib"} {
 		real, err := filepath.EvalSymlinks(filepath.Join(dir, name))

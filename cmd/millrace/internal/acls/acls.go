@@ -58,7 +58,7 @@ func ordered(acls []acl.ACL) []acl.ACL {
 	}))
 }
 
-// report prints each ACL, preceded by the word in event, such as "added".
+// report prints each ACL after a label such as "added".
 func report(f *cli.Flags, w io.Writer, event string, acls []acl.ACL) error {
 	return f.Print(w, rowsOf(acls), func(w io.Writer) error {
 		for _, a := range ordered(acls) {

@@ -152,8 +152,8 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 	return report, r.execute(ctx, adm, cl, report, members, committed, cluster)
 }
 
-// checkRewind fails if the reset would move offsets back to before the application's partition count was changed ("app
-// rescale"). --force skips the check.
+// checkRewind fails if the reset would reprocess input from before an "app rescale", which changed the application's
+// partition count. --force skips the check.
 func (r *reset) checkRewind(ctx context.Context, moves []move) error {
 	if r.force || r.layout == nil {
 		return nil
@@ -212,8 +212,8 @@ func (r *reset) moves(ctx context.Context, adm *kadm.Client, committed kadm.Offs
 	return r.to.plan(ctx, adm, of, committed)
 }
 
-// internalTopics lists the application's internal topics. It skips the topics of groups whose id extends this
-// application's id: "shop-eu-counts-changelog" belongs to the group "shop-eu", if that exists, and not to "shop".
+// internalTopics lists the application's internal topics. It skips the topics of other groups with a longer id. For
+// example, "shop-eu-counts-changelog" is not a topic of "shop" if a group "shop-eu" exists.
 func (r *reset) internalTopics(ctx context.Context, adm *kadm.Client) ([]string, error) {
 	topics, err := adm.ListTopics(ctx)
 	if err != nil {

@@ -44,8 +44,8 @@ func (r *reset) checkWindows(ctx context.Context, adm *kadm.Client, report *appR
 	return nil
 }
 
-// skippingInputs lists the input partitions that would resume past their first record after the reset, whether or not
-// the reset moves their offsets.
+// skippingInputs lists the input partitions that the application would not read from their start after the reset. This
+// includes partitions whose offsets the reset leaves unchanged.
 func (r *reset) skippingInputs(ctx context.Context, adm *kadm.Client, moves []move, committed kadm.OffsetResponses) ([]move, error) {
 	next := map[topicPartition]int64{}
 	committed.Each(func(o kadm.OffsetResponse) {

@@ -98,8 +98,8 @@ func (r *rescaling) run(cmd *cobra.Command, f *cli.Flags, app string) error {
 	return f.Print(cmd.OutOrStdout(), report, func(w io.Writer) error { return writeRescale(w, report) })
 }
 
-// stopped fails if the application's group has members. With --force, the first call removes the members and does not
-// fail. A member that is still alive then rejoins, and makes the next call fail.
+// stopped fails if the application's group has members. With --force, the first call removes the members instead. A
+// live member then rejoins, so the next call fails.
 func (r *rescaling) stopped(ctx context.Context, cl *kgo.Client, app string) error {
 	members, err := membersOf(ctx, cl, app)
 	force := r.force

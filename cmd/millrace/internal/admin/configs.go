@@ -37,8 +37,7 @@ func resourceType(name string) (kmsg.ConfigResourceType, error) {
 // unknownBroker is the text of kgo's error for a node id that is not in the metadata. kgo does not export the error.
 const unknownBroker = "unknown broker"
 
-// failedShard returns what to report when one broker's part of a request got no response: a description of what failed,
-// and the error.
+// failedShard describes the failure of a request to one broker. It returns the name of what failed, and the error.
 func failedShard(doing string, shard *kgo.ResponseShard) (string, error) {
 	if shard.Err.Error() == unknownBroker {
 		switch req := shard.Req.(type) {

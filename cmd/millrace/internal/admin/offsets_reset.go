@@ -120,7 +120,7 @@ func requireNoMembers(ctx context.Context, cl *kgo.Client, group string) error {
 			return fmt.Errorf("group %s has %d members: stop them first", group, len(g.Members))
 		}
 	}
-	return nil // the commit creates a group that does not exist
+	return nil // the group need not exist: the commit creates it
 }
 
 func commit(ctx context.Context, adm *kadm.Client, group string, moves []move) error {

@@ -20,8 +20,8 @@ func setStartOffsets(ctx context.Context, adm *kadm.Client, group string, moves 
 	return cmp.Or(err, resps.Error())
 }
 
-// deleteStartOffsets deletes a share group's start offsets for the given partitions. Only whole topics can be deleted,
-// so it fails if the group has an offset for another partition of one of their topics.
+// deleteStartOffsets deletes a share group's start offsets for the given partitions. Kafka deletes them only by topic,
+// so the partitions must include all that have an offset in their topics.
 func deleteStartOffsets(ctx context.Context, adm *kadm.Client, group string, of []topicPartition, has kadm.OffsetResponses, execute bool) error {
 	named := make(map[string]int)
 	for _, tp := range of {

@@ -60,8 +60,8 @@ func (t *target) check(cmd *cobra.Command, s *selection) error {
 	return nil
 }
 
-// checkAlone determines which target flag is set, and parses its value. If none is set, it uses the flag that the
-// parameter otherwise names, or fails if that parameter is "".
+// checkAlone determines which target flag is set, and parses its value. Its last argument names the flag to assume if
+// none is set. If that name is "", a flag is required.
 func (t *target) checkAlone(cmd *cobra.Command, otherwise string) error {
 	n := 0
 	for _, name := range targets {
@@ -106,8 +106,8 @@ func (t *target) readFile() error {
 	return nil
 }
 
-// parseOffsets reads lines of topic,partition,offset, as "offsets export" and
-// Kafka's tool write them, or as a spreadsheet saves them, with semicolons or tabs.
+// parseOffsets reads lines of topic,partition,offset, as "offsets export" and Kafka's tool write them. It also accepts
+// semicolons or tabs as separators, which spreadsheets use.
 func parseOffsets(r io.Reader) (map[topicPartition]int64, error) {
 	text, err := io.ReadAll(r)
 	if err != nil {
@@ -162,8 +162,8 @@ func (t *target) listed() []topicPartition {
 	return all
 }
 
-// offset returns a partition's new offset, which may be outside the log's range. The parameter after is the first
-// offset at or after the requested time, or -1 if there is none.
+// offset returns a partition's new offset, which may be outside the log's range. For a reset by time, the parameter
+// after is the offset that the broker has found for that time, or -1.
 func (t *target) offset(m move, start, end, after int64) (int64, error) {
 	switch t.kind {
 	case "to-earliest":

@@ -101,7 +101,7 @@ func newUsersDelete(f *cli.Flags) *cobra.Command {
 // request, because a request may name a user only once.
 type credentialChange func(context.Context, *kadm.Client, kadm.ScramMechanism) (kadm.AlteredUserSCRAMs, error)
 
-// changesUser sets up cmd to call the function plan, and to apply the resulting change once for each mechanism.
+// changesUser sets up cmd to change a user's credentials. The function plan returns the change to apply per mechanism.
 func changesUser(cmd *cobra.Command, f *cli.Flags, verb string, plan func(user string) (credentialChange, error)) *cobra.Command {
 	only := cmd.Flags().String("mechanism", "", "SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)")
 	cmd.Args, cmd.ValidArgsFunction = cli.Args(cobra.ExactArgs(1)), cobra.NoFileCompletions

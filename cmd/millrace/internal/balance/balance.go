@@ -15,8 +15,7 @@ type Broker struct {
 	Rack string
 }
 
-// A Partition lists its current replicas, of which the first is the preferred leader. A current replica may be on a
-// broker that is not eligible, which means that the broker may not be assigned replicas.
+// A Partition lists its current replicas, of which the first is the preferred leader.
 type Partition struct {
 	Topic    string
 	Replicas []int32
@@ -26,7 +25,7 @@ type Partition struct {
 // Even returns a balanced replica assignment for each partition, and moves few replicas. These rules hold, in order of
 // priority:
 //
-//   - A replica stays on an ineligible broker (one not in brokers) only if the replication factor leaves no choice.
+//   - No replica stays on an ineligible broker (one not in brokers), unless there are too few eligible ones.
 //   - Each partition spans as many racks as possible.
 //   - The brokers' replica counts differ by at most one, per topic and in total.
 //   - The brokers' preferred leader counts differ by at most one. This rule only reorders replicas.
@@ -68,8 +67,8 @@ func Evacuate(brokers []Broker, partitions []Partition, gone int32) [][]int32 {
 	return l.plan()
 }
 
-// release drops the replicas of a partition that can't stay: first replicas on ineligible brokers, then replicas that
-// exceed the replication factor or share a rack while another rack has none.
+// release drops the replicas of partition p that can't stay. It first drops the replicas on ineligible brokers. It then
+// drops others, until there is room within the replication factor for one replica in each unused rack.
 func (l *layout) release(p, factor int) {
 	for _, b := range slices.Backward(slices.Clone(l.replicas[p])) {
 		if b >= l.eligible && len(l.replicas[p])-len(l.onEligible(p)) > factor-l.eligible {
@@ -116,7 +115,7 @@ func (l *layout) levelReplicas() {
 	}
 }
 
-// replicaTransfer returns the transfer of replicas. It allows no move that leaves a partition in fewer racks.
+// replicaTransfer returns the rules for moving a replica to another broker. No move may cost a partition a rack.
 func (l *layout) replicaTransfer() transfer {
 	return transfer{
 		holders: l.onEligible,
@@ -165,8 +164,8 @@ func (l *layout) levelLeaders() {
 	}
 }
 
-// levelTopics evens out the counts c within each topic. It then evens out the totals, using only moves that make no
-// topic less even. It reports whether anything has moved.
+// levelTopics evens out the brokers' counts within each topic. It then evens out their totals, without making any topic
+// less even. It reports whether anything has moved.
 func (l *layout) levelTopics(c *counts, move transfer) (moved bool) {
 	for t, partitions := range l.ofTopic {
 		moved = level(partitions, c.ofTopic[t], c.total, move) || moved

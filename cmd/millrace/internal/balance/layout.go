@@ -153,8 +153,7 @@ func (c *counts) compare(topic, a, b int) int {
 	return cmp.Or(cmp.Compare(c.ofTopic[topic][a], c.ofTopic[topic][b]), cmp.Compare(c.total[a], c.total[b]))
 }
 
-// skew returns the sums of squares of the totals and of the per-topic counts. Both are smallest when the counts are
-// even.
+// skew measures unevenness as two sums of squares: one of the totals, and one of the per-topic counts.
 func (c *counts) skew() []int {
 	sums := make([]int, 2)
 	for _, n := range c.total {

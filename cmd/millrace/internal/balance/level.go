@@ -15,10 +15,9 @@ type transfer struct {
 	apply   func(p, from, to int)
 }
 
-// level evens out count, which holds each broker's number of replicas or leaders. It transfers partitions until no
-// broker can pass one to a broker whose count is at least two lower, either directly or along a chain of brokers.
-// move.apply must keep count up to date. Brokers with equal counts are ordered by their values in tie. level reports
-// whether anything has moved.
+// level evens out count, which holds each broker's number of replicas or leaders, and reports whether anything has
+// moved. It makes transfers from brokers with high counts to brokers with low counts, directly or through other
+// brokers. move.apply must update count. The slice tie holds a second count per broker, which breaks ties.
 func level(partitions, count, tie []int, move transfer) (moved bool) {
 	for len(count) > 0 && slices.Max(count)-slices.Min(count) > 1 && newPass(partitions, count, tie, move).run() {
 		moved = true
@@ -32,7 +31,7 @@ type pass struct {
 	transfer
 	count, tie []int
 	held       [][]int        // partitions by broker, cheap ones first; transferred partitions stay in the list
-	tried      map[[2]int]int // for each (from, to), how many leading partitions of held[from] can't be transferred
+	tried      map[[2]int]int // for the brokers {from, to}: the index in held[from] to try next
 }
 
 func newPass(partitions, count, tie []int, move transfer) *pass {
@@ -87,9 +86,9 @@ func (s *pass) next(from, to int) (p int, ok bool) {
 	return held[i], true
 }
 
-// chain returns a shortest path of transfers that starts at the broker from and ends at a broker whose count is at
-// least two lower. The path is in reverse order, and is nil if there is none. The parameter order lists the brokers by
-// ascending count.
+// chain returns the brokers on a shortest path of transfers, in reverse order, or nil if there is no path. The path
+// leads from the given broker to one whose count is at least two lower. The last argument lists all brokers, sorted by
+// count.
 func (s *pass) chain(from int, order []int) []int {
 	previous := slices.Repeat([]int{-1}, len(order))
 	previous[from] = from

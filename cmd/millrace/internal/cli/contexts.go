@@ -25,8 +25,8 @@ const (
 	noContext      = "none"
 )
 
-// A setting is one value of a context, and has the name of the corresponding flag. A context is a named set of
-// connection settings, as in kubectl, which is stored in the user's config directory.
+// A setting is one value of a context, and has the name of the corresponding flag. As in kubectl, a context is a named
+// set of connection settings. Contexts are stored in the user's config directory.
 type setting struct {
 	name, env string
 	file      bool // the value is a file path
@@ -124,10 +124,9 @@ func (c *contexts) find(name string) (map[string]string, error) {
 	return values, nil
 }
 
-// applyContext takes each setting from the context, unless a flag or an environment variable sets it. The parameter
-// shared holds the flags of all commands, and the parameter own holds those of the running command. If the user gives a
-// broker or registry address without naming a context, the current context is not used for that address. This keeps the
-// context's credentials from being sent to another server.
+// applyContext takes each setting from the context, unless a flag or an environment variable sets it. It gets two flag
+// sets: the flags that all commands share, and the running command's own. If the user gives a broker or registry
+// address but names no context, the current context's credentials are not used, since they may be for another server.
 func applyContext(shared, own *pflag.FlagSet) error {
 	given := func(flags *pflag.FlagSet, s setting) bool { return flags.Changed(s.name) || os.Getenv(s.env) != "" }
 	name := shared.Lookup("context").Value.String()

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
-// probeTime is the timeout of each test connection (probe) that the method mismatch opens.
+// probeTime is the timeout of a probe: a trial connection that finds out why a broker does not respond.
 const probeTime = 3 * time.Second
 
 // mismatch diagnoses why a listening broker has not responded. A broker just closes the connection if the client's use
@@ -69,8 +69,8 @@ func mismatchOfTLS(tried bool, speaks func(*tls.Config) bool) string {
 	return ""
 }
 
-// probe connects without logging in. The result understood is true if the broker responds to ApiVersions, and the
-// result open is true if it also responds to Metadata.
+// probe connects without logging in. It reports whether the broker responds to ApiVersions (understood), and whether it
+// also responds to Metadata (open).
 func (f *Flags) probe(ctx context.Context, security *tls.Config) (understood, open bool) {
 	var heard anyResponse
 	opts := []kgo.Opt{kgo.ClientID("millrace"), kgo.SeedBrokers(clientconfig.Addresses(f.Brokers)...), kgo.RequestRetries(0), kgo.WithHooks(&heard)}
@@ -93,8 +93,8 @@ func (f *Flags) probe(ctx context.Context, security *tls.Config) (understood, op
 	return heard.Load(), err == nil
 }
 
-// anyResponse is a client hook that notes whether the ApiVersions request, which the client sends by itself, got a
-// response. A probe cannot send its own, because Apache Kafka accepts only one such request before a login.
+// anyResponse is a client hook that notes whether the broker has responded to the client's initial ApiVersions request.
+// A probe cannot send a second one, because Apache Kafka accepts only one before a login.
 type anyResponse struct{ atomic.Bool }
 
 // OnBrokerRead implements kgo.HookBrokerRead.

@@ -76,7 +76,7 @@ func (t *Table) Write(w io.Writer) error {
 	return err
 }
 
-// Print writes v as JSON if --json is set, and otherwise calls the function text.
+// Print writes v as JSON if --json is set. Otherwise it calls its last argument to write the text format.
 func (f *Flags) Print(w io.Writer, v any, text func(w io.Writer) error) error {
 	if !f.JSON {
 		return text(w)

@@ -105,8 +105,8 @@ func write(w io.Writer, group string, samples []sample, findings []Finding) erro
 	return errors.Join(errs...)
 }
 
-// watchGroup samples a group's state every second. It continues for minWatch, and after that for as long as
-// awaitingCommit is true. The parameter longest limits the total time.
+// watchGroup samples a group's state every second, for minWatch. It keeps sampling while a lagging partition has not
+// yet had a commit. The parameter longest limits the total time.
 func watchGroup(ctx context.Context, f *cli.Flags, group string, longest time.Duration, progress *cli.Progress) ([]sample, error) {
 	cl, err := f.Client(ctx)
 	if err != nil {

@@ -58,8 +58,8 @@ open transactions are aborted.`,
 	})
 }
 
-// forTopics sets up cmd to call the function do on the mirror topics that the command's arguments name, or on all
-// mirror topics with --all. The command then prints the topics' names after the word in done, such as "promoted".
+// forTopics sets up cmd to run an action on the mirror topics that its arguments name, or on all of them with --all.
+// The command then prints a line such as "promoted: orders, payments", where done is the first word.
 func forTopics(f *cli.Flags, cmd *cobra.Command, done string, do func(context.Context, *kgo.Client, []mirrors.Topic) error) *cobra.Command {
 	var everything bool
 	cmd.Use += " TOPIC...|--all"
@@ -88,8 +88,8 @@ func forTopics(f *cli.Flags, cmd *cobra.Command, done string, do func(context.Co
 	return cmd
 }
 
-// set changes the state of mirror topics. Promotion turns a mirror topic into an ordinary topic, in the state Draining
-// and then Promoting. A topic that has reached Promoting is not set back to Draining.
+// set changes the state of mirror topics. A topic that is being promoted to an ordinary topic passes through the states
+// Draining and Promoting, in that order, so set never changes Promoting to Draining.
 func set(ctx context.Context, cl *kgo.Client, all []mirrors.Topic, state mirrors.State) (err error) {
 	for _, t := range all {
 		if t.State != mirrors.Promoting || state == mirrors.Following || state == mirrors.Stopped {

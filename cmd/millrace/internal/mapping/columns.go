@@ -17,10 +17,9 @@ import (
 	"github.com/millrace/millrace/internal/encoding/envelope"
 )
 
-// An output is one column of the rows that a mapping's expression produces from the rows of a database table. The
-// column's name, type and inputs depend only on the expression and the table, not on a row. They are therefore known
-// even for a change event without a row. They also show when a column need not be computed, because an update has not
-// changed its inputs.
+// An output is a column of the rows that a mapping's expression produces from a database table. Its name, type and
+// inputs are derived from the expression and the table's columns, without looking at a row. So they are known even for
+// a change event that has no row.
 type output struct {
 	change.Column
 	copyOf string         // the input column that it copies, or ""
@@ -302,9 +301,8 @@ func common(a, b change.Type) change.Type {
 	return change.Text
 }
 
-// markKey marks the outputs that correspond to the table's key columns. Such an output may rename or change its column
-// only if the mapping also rewrites the record's key (keyMapped), because a tombstone identifies its row by the
-// record's key alone.
+// markKey marks the outputs that come from the table's key columns. The mapping may rename or change a key column only
+// if it rewrites the record's key too (keyMapped). Otherwise a tombstone, which has only that key, would miss its row.
 func markKey(all []output, t envelope.Table, keyMapped bool) error {
 	for _, c := range t.Columns {
 		if !c.Key {

@@ -17,8 +17,7 @@ import (
 )
 
 // digits maps each double that was decoded from the current record to its original JSON text. When a result is encoded,
-// a double that is in the map is written as that text. So a decimal of any length keeps its precision, in whatever way
-// an expression copies it.
+// a double that is in the map is written as that text. So a copied number keeps all its digits.
 type digits map[float64]jsondoc.Value
 
 // decodeData decodes a key or value: JSON to its value, other text to a string, and anything else to bytes.

@@ -164,8 +164,8 @@ func (s *scope) applyToEvent(e *envelope.Event) error {
 	return p.checkWhole(e)
 }
 
-// checkWhole returns an error if the mapped row needs a value that the event lacks. It is called for a row that may
-// have just begun to match the filter, so that consumers do not have its earlier values.
+// checkWhole returns an error if the mapped row needs a column that the event omits as unchanged. It is called for a
+// row that may have just begun to match the filter. Consumers have never seen such a row, so they need all its columns.
 func (p *tablePlan) checkWhole(e *envelope.Event) error {
 	for _, name := range p.unchanged(e.After) {
 		needs := func(o output) bool { return slices.Contains(o.reads, read{variable: "value", field: name}) }
@@ -194,9 +194,9 @@ func (s *scope) mapRows(e envelope.Event, p *tablePlan) (err error) {
 	return nil
 }
 
-// mapRow maps one row. It does not compute a column whose inputs are unchanged. An old row (old is true) only serves to
-// identify the row. For an old row, mapRow therefore omits the columns that depend on the event. If the table has a
-// key, it also omits the non-key columns that fail to evaluate.
+// mapRow maps one row. It does not compute a column whose inputs are unchanged. The row before the change (old is true)
+// is needed only for identification, so it may lose two kinds of columns: those that need more than the row, key and
+// topic, and, in a table with a key, non-key columns that fail to evaluate.
 func (s *scope) mapRow(row jsondoc.Object, p *tablePlan, old bool) (jsondoc.Object, error) {
 	unchanged := p.unchanged(row)
 	s.value = s.rowObject(row, unchanged)
@@ -222,8 +222,8 @@ func (s *scope) mapRow(row jsondoc.Object, p *tablePlan, old bool) (jsondoc.Obje
 	return mapped, nil
 }
 
-// same reports whether the output column o depends only on unchanged columns and the key. If so, the result mark is the
-// placeholder that the row has for those unchanged columns.
+// same reports whether the output column o depends only on unchanged columns and the key. If so, it also returns the
+// placeholder with which the row marks a column as unchanged.
 func (p *tablePlan) same(o output, row jsondoc.Object, unchanged []string) (mark jsondoc.Value, same bool) {
 	for _, r := range o.reads {
 		switch {
@@ -248,9 +248,9 @@ func (s *scope) cell(v ref.Val, t change.Type) (jsondoc.Value, error) {
 	return text, err
 }
 
-// mapEnvelope evaluates the rule "value" on the whole event. The rule may fail because the event has no new row. A
-// deletion then becomes a tombstone. An event without any row passes on, but loses its list of columns, because that
-// list would not describe the mapped rows.
+// mapEnvelope evaluates the rule "value" on the whole event. If the rule fails on a deletion, the record becomes a
+// tombstone. If it fails on an event without any row, such as a truncation, the event passes without its column list,
+// which would not match the mapped rows.
 func (s *scope) mapEnvelope(r *rule, e *envelope.Event, p *tablePlan) error {
 	s.bind(e, p, r)
 	switch err := s.run(r); {

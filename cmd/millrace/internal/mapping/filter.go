@@ -22,9 +22,8 @@ const (
 	enters // the row matches, and the downstream copy may lack it
 )
 
-// judge returns the verdict on an update. The parameters now and was say whether the new row and the old row match the
-// filter. The parameter unknown is the error from evaluating the filter on the old row. Such an error is common, since
-// an event may carry only the old row's key.
+// judge returns the verdict on an update. now is true if the new row matches the filter, and was is true if the old row
+// did. unknown is not nil if the filter failed on the old row, which is common: an event may have only that row's key.
 func judge(now, was bool, unknown error) verdict {
 	switch {
 	case unknown == nil && now && was:
@@ -59,9 +58,8 @@ func (s *scope) filter(r *rule, e *envelope.Event, p *tablePlan) (verdict, error
 		if keep, err := holds(key); err == nil && !keep {
 			return dropped, nil
 		}
-		// In a deletion, Debezium fills the non-key columns with defaults, so these columns can't decide whether to
-		// drop the event. If they don't match the filter they are removed, since they may belong to a row that the
-		// filter hides.
+		// In a deletion, Debezium fills the non-key columns with defaults, so a mismatch is no reason to drop the
+		// event. But the columns may also be real values of a row that the filter hides, so keep only the key.
 		if keep, _ := holds(e.Before); !keep {
 			e.Before = key
 		}
@@ -95,7 +93,7 @@ func keepIf(keep bool) verdict {
 	return dropped
 }
 
-// readsChange reports whether a filter also reads the old row. Such a filter selects changes, not rows.
+// readsChange reports whether a filter reads the old row. It then only passes or drops events, and rewrites none.
 func (r *rule) readsChange(onRow bool) bool {
 	return slices.ContainsFunc(r.reads, func(read read) bool {
 		return read.variable == "text" || read.field == "before" && (read.variable == "event" || read.variable == "value" && !onRow)

@@ -19,8 +19,8 @@ import (
 	"cel.dev/cel-go/interpreter"
 )
 
-// text formats a number with the digits that it had in the input record. A computed number gets the fewest digits that
-// identify it.
+// text formats a number. A number from the input record keeps its original digits. A computed number gets the shortest
+// text that parses back to it.
 func (d digits) text(v ref.Val) string {
 	f, ok := v.(types.Double)
 	if !ok {
@@ -67,7 +67,7 @@ func (d digits) sum(list ref.Val) ref.Val {
 	return d.decodeNumber([]byte(total.FloatString(max(places, 1))))
 }
 
-// hash returns the hex SHA-256 of a value, encoded as it would be for a key. A null stays null.
+// hash returns the SHA-256 of a value, in hex. It hashes the bytes that the value would have as a key. Null stays null.
 func (d digits) hash(v ref.Val) ref.Val {
 	data, err := d.data(v)
 	switch {
@@ -120,7 +120,7 @@ func (d digits) contains(v, in ref.Val) ref.Val {
 	return mismatch(v, "in", in)
 }
 
-// mixEquality makes the operators ==, != and "in" use the method equal. It replaces them in the compiled program,
+// mixEquality makes the operators ==, != and "in" compare with d.equal. It replaces them in the compiled program,
 // because CEL does not let an environment redefine them.
 func (d digits) mixEquality(i interpreter.InterpretableV2) (interpreter.InterpretableV2, error) {
 	call, ok := i.(interpreter.InterpretableCall)

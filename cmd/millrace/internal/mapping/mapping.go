@@ -161,8 +161,8 @@ func (s *scope) applyToPlain() error {
 	return nil
 }
 
-// unwrappedUpdate returns the original update event if an earlier transform has reduced the record to its new row. It
-// returns nil for a record without a key, because no tombstone could delete that row.
+// unwrappedUpdate returns the original change event of an update, if an earlier transform has reduced the record to the
+// new row. It returns nil for a record without a key, because a filter could not turn that record into a tombstone.
 func (s *scope) unwrappedUpdate() *envelope.Event {
 	if e := envelope.Parse(s.in.Event); e != nil && e.Op == change.Update && s.in.Key != nil && s.in.Value != nil {
 		return e

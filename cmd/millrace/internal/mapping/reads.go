@@ -115,7 +115,7 @@ func isVariable(e ast.Expr, name string) bool {
 	return e.Kind() == ast.IdentKind && e.AsIdent() == name
 }
 
-// concealed returns the fields that an expression hashes, or removes by calling without().
+// concealed returns the fields that an expression hides, by passing them to sha256() or to without().
 func concealed(root ast.NavigableExpr) (names []string) {
 	for _, e := range ast.MatchDescendants(root, ast.FunctionMatcher("without")) {
 		_, removed, _ := removal(e)

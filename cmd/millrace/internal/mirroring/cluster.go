@@ -73,8 +73,8 @@ func (s scope) tls() *tls.Config {
 // has lost.
 var pemLine = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 
-// store returns a trust store or key store. It reads the file that the property location names. If that property is not
-// set, it returns the PEM text of the properties listed in texts, or nil.
+// store returns the contents of a trust store or key store, or nil. location is the name of the property with its file
+// path. If that property is not set, the properties named in texts supply the store as PEM text.
 func (s scope) store(location string, texts ...string) (data []byte) {
 	if file := s.text(location); file != "" {
 		data, err := os.ReadFile(file)

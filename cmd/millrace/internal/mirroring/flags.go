@@ -82,7 +82,7 @@ func (f *flags) addTo(props properties) error {
 	for _, s := range f.set {
 		name, value, ok := cli.CutProperty(s)
 		if !ok {
-			return errors.New("--set: want name=value") // the argument may be a secret, so it is not quoted
+			return errors.New("--set: want name=value") // the error omits the argument, which may be a secret
 		}
 		props[name] = value
 	}

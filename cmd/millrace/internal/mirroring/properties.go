@@ -71,12 +71,12 @@ type propertyReader struct {
 	errs []error
 }
 
-// plainName matches the names that a warning may safely quote. Any other name may really be a line of a private key, if
-// the line before it lacks the backslash that continues a value.
+// plainName matches the property names that a warning may safely print. Anything else might be part of a private key:
+// if a multi-line value lacks a backslash, its next line is parsed as a name.
 var plainName = regexp.MustCompile(`^[\w>-]+(\.[\w-]+)+$|^[a-z]{1,20}$`)
 
-// unused returns the name of an unread property if it deserves a warning. It records an error instead if ignoring the
-// property would change which records are copied.
+// unused handles a property that was never read. It returns the name if the user should be warned. If ignoring the
+// property would change which records are copied, it records an error.
 func (r *propertyReader) unused(name string, aliases []string, flows []mirror.Flow, clusters map[string]mirror.Cluster) []string {
 	owner, rest, _ := strings.Cut(name, ".")
 	source, target, ofFlow := strings.Cut(owner, "->")
@@ -208,8 +208,7 @@ func (s scope) interval(name string) time.Duration {
 }
 
 func (s scope) flow(source, target mirror.Cluster) mirror.Flow {
-	// MirrorMaker 2 expects this property on the target cluster. The value "preparing" is an intermediate step in a
-	// migration to "enabled".
+	// MirrorMaker 2 expects this property on the target cluster. "preparing" is a step in a migration to "enabled".
 	once := s.of(target.Alias).oneOf("exactly.once.source.support", "preparing", "enabled", "disabled")
 	return mirror.Flow{
 		Source: source, Target: target,

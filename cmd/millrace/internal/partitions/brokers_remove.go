@@ -162,7 +162,7 @@ func (rm *removal) evacuate(ctx context.Context, s *session, r *report) error {
 	}
 }
 
-// unregister sends the request to another broker, because the leaving broker might stop before it responds.
+// unregister removes the broker's registration. It asks another broker, since the leaving one might stop too early.
 func (rm *removal) unregister(ctx context.Context, s *session, state *replicas.State) (err error) {
 	for _, b := range state.Brokers {
 		if !rm.isLiveOther(b) {

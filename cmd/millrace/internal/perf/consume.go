@@ -41,8 +41,8 @@ it holds now. Timing starts before the first fetch.`,
 	return cmd
 }
 
-// measureConsume consumes the given number of records from a topic, or all if records is 0. Timing starts before the
-// first fetch, since the records of that fetch count too.
+// measureConsume consumes the given number of records from a topic, or all of them if that number is 0. The measured
+// time includes the first fetch.
 func measureConsume(ctx context.Context, f *cli.Flags, topic string, records int64, lines io.Writer) (*meter, error) {
 	ends, begin, err := offsetBounds(ctx, f, topic)
 	if err != nil {

@@ -71,8 +71,8 @@ func newSender(cl *kgo.Client, lines io.Writer) *sender {
 	return &sender{cl: cl, meter: newMeter(lines)}
 }
 
-// run sends l.records records and waits for their acknowledgements. The function value is called with each record's
-// scheduled send time, relative to the start.
+// run sends l.records records and waits for their acknowledgements. The callback makes each record's value, given the
+// record's scheduled send time relative to the start.
 func (s *sender) run(ctx context.Context, l *load, value func(time.Duration) []byte) error {
 	pace := cli.NewPace(l.rate)
 	for n := range l.records {

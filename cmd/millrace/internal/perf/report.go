@@ -107,7 +107,7 @@ func latencyOf(h *Histogram) *latency {
 
 func ms(v float64) string { return fmt.Sprintf("%.2f ms", v) }
 
-// write prints the result as text. The parameter what is the label of the latency line.
+// write prints the result as text. Its last argument is the label of the latency line.
 func (r *result) write(w io.Writer, what string) error {
 	fmt.Fprintf(w, "records     %d in %.2f s\n", r.Records, r.Seconds)
 	if r.Errors > 0 {

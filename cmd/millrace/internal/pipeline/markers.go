@@ -30,8 +30,8 @@ type marker struct {
 	time   int64
 
 	rest []*kgo.Record // records already fetched after the marker
-	// ends holds the end offsets, listed after the marker was fetched. A partition that reaches its end offset without
-	// meeting the marker has no copy of it.
+	// ends holds the topic's end offsets, as listed after the marker was fetched. If a cursor reaches its end offset
+	// without meeting the marker, its partition has no copy.
 	ends kadm.ListedOffsets
 }
 
@@ -93,7 +93,7 @@ func (r *sourceRun) align(ctx context.Context) error {
 	return nil
 }
 
-// due reports whether c waits at a marker, and no partition has records left before that marker.
+// due reports whether c waits at a marker, and all other cursors have caught up with that marker.
 func (r *sourceRun) due(ctx context.Context, c *cursor) (bool, error) {
 	m := c.waiting
 	if m == nil {

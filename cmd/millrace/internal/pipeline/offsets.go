@@ -62,7 +62,7 @@ func (p *pipeline) showOffsets(ctx context.Context, s *session, cfg connect.Conf
 	})
 }
 
-// toReset returns the connector that a value of --reset-offsets refers to, and the source part if the value names one.
+// toReset parses a value of --reset-offsets. It returns the connector, and the part of its source if one is named.
 func (p *pipeline) toReset(which string) (name string, part connect.Part, _ error) {
 	if strings.HasPrefix(which, "{") {
 		var fields map[string]json.RawMessage

@@ -84,7 +84,7 @@ func parseEnd(plugins connect.Plugins, kind connect.Kind, args []string) (e end,
 	for i, arg := range args[1:] {
 		key, text, ok := strings.Cut(arg, "=")
 		switch _, twice := e.options[key]; {
-		case !ok || !optionName.MatchString(key): // it may be a URL with a password, so it is not quoted
+		case !ok || !optionName.MatchString(key): // the error omits the argument, which may hold a password
 			return e, fmt.Errorf("argument %d after the plugin is not of the form option=value; a pattern such as 'path=*.csv' needs quotes", i+1)
 		case twice:
 			return e, fmt.Errorf("%s is given twice", key)
@@ -106,9 +106,8 @@ var identifying = []string{
 	"database.hostname", "database.port", "database.dbname", "slot.name",
 }
 
-// identifies reports whether an option is part of a connector's identity. That is true for the options listed in
-// identifying, for required options other than passwords, and for a sink's option "key", which says where the sink
-// writes. A source's option "key" only names a field, so it does not count.
+// identifies reports whether an option affects a connector's default name. Besides the options listed above, these do:
+// required options other than passwords, and a sink's option "key", which says where the sink writes.
 func identifies(p connect.Plugin, o connect.Option) bool {
 	return slices.Contains(identifying, o.Name) || o.Required && o.Type != "PASSWORD" || o.Name == "key" && p.Kind() == connect.KindSink
 }

@@ -95,7 +95,7 @@ func (p *pipeline) connectors() map[string]config {
 
 func classOf(p connect.Plugin) config { return config{"connector.class": p.Class()} }
 
-// firstTopic returns the topic for the records that the source connector emits without a topic.
+// firstTopic returns the default topic of the source connector. It receives the records that name no topic.
 func (p *pipeline) firstTopic() string {
 	if p.sink.isTopic() {
 		return cmp.Or(p.source.options["topic"], p.source.options["kafka.topic"], p.sink.options["topic"])
@@ -143,7 +143,7 @@ func (p *pipeline) mappingStage() config {
 	return transform("mapping", "Mapping", p.mapping)
 }
 
-// middle returns the transforms that run between the source's and the sink's transforms.
+// middle returns the transforms between the source's and the sink's: the mapping and, if needed, a change of topic.
 func (p *pipeline) middle() config {
 	to := p.sink.options["topic"]
 	if !p.sink.isTopic() || to == "" || p.mapping["topic"] != "" || !p.source.isTopic() && !p.source.namesTopics() {
@@ -246,7 +246,7 @@ func (p *pipeline) check() error {
 	return errors.Join(errs...)
 }
 
-// configs returns the configs of the connectors. For a topicSource it adds the config that says which topics to read.
+// configs returns the connectors' configs. A topicSource has a second config, which lists the topics that it reads.
 func (p *pipeline) configs() (all []config) {
 	connectors := p.connectors()
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(connectors))) { // the source first

@@ -40,8 +40,8 @@ func (t route) Step() (connect.Step, error) {
 	}, nil
 }
 
-// guard is a transform that rejects a record whose topic does not match Regex, because the sink would never read the
-// record. With Refuse it rejects a record whose topic does match, because the pipeline would read its own output.
+// guard is a transform that checks each record's topic. Normally the topic must match Regex, the topics that the sink
+// reads. If Refuse is set, Regex stands for the pipeline's input topics, and the topic must not match.
 type guard struct {
 	Regex  string `connect:"regex"`
 	Refuse bool   `connect:"refuse"`

@@ -158,17 +158,17 @@ type watcher struct {
 	w        *connect.Worker
 	log      *slog.Logger
 	ends     bool   // the run ends when the sources are exhausted and the sinks have caught up
-	unused   string // the end of the error text from Worker.Drain that means that the source never sent a record
+	unused   string // Worker.Drain fails with this suffix if the source sent no record, which is no failure
 	began    time.Time
 	restarts map[string]int64 // restart count that was last logged, by task
 }
 
-// deadLetters is the option that names the dead-letter topic. When a task fails at a bad record, its error message
-// recommends this option, so the name also identifies such failures.
+// deadLetters is the option that names the dead-letter topic. The error for a bad record recommends this option, so the
+// watcher recognizes such errors by it.
 const deadLetters = "errors.deadletterqueue.topic.name"
 
-// settleTime applies to a task that has not handled any record yet. A failure within this time counts as a
-// configuration mistake, and a later failure counts as an outage.
+// settleTime is the time from the start of the run in which a task's failure counts as a configuration mistake and ends
+// the run. It does not apply once the task has handled a record.
 const settleTime = 2 * time.Minute
 
 func (r *watcher) wait(ctx context.Context) (summary, error) {

@@ -29,8 +29,8 @@ type topicSource struct {
 	untilEnd bool // stop at the end offsets as of the start of the run
 }
 
-// reader is a sink connector that never runs. It exists so that the topics and converters of a topicSource can be given
-// as a sink connector's config.
+// reader is a sink connector that never runs. A topicSource reads topics as a sink connector does, so its topics and
+// converters are configured and validated as a reader's.
 type reader struct {
 	Regex string `connect:"topics.regex"`
 	Reset string `connect:"consumer.override.auto.offset.reset"`
@@ -45,8 +45,8 @@ var readerOptions = []string{"topics", "key.converter", "value.converter", "cons
 
 func isOfReader(key string) bool { return isBelow(key, readerOptions...) }
 
-// readerConfig returns the config of the reader, from the options of the pipeline's source. If the pipeline's sink is a
-// connector, that connector reads the topics, so its options are included too.
+// readerConfig returns the reader's config, from the options of the pipeline's source. If the pipeline's sink is a
+// connector, the sink's options are included too.
 func (p *pipeline) readerConfig() config {
 	c := chain(config{"connector.class": topicSinkClass}, only(p.source.options, readerOptions...))
 	if !p.sink.isTopic() {
@@ -58,9 +58,8 @@ func (p *pipeline) readerConfig() config {
 // discoveryInterval is how often a topicSource looks for new topics and partitions.
 const discoveryInterval = 5 * time.Second
 
-// A position is the stored read position of a partition. TopicID distinguishes the topic from an earlier topic of the
-// same name. On a cluster without topic ids, Witness serves that purpose: it identifies a record that was read, which a
-// re-created topic would not have.
+// A position is the stored read position of a partition. TopicID reveals if the topic was deleted and created again. On
+// a cluster without topic ids, Witness does so: it holds the offset and checksum of a record that was read.
 type position struct {
 	Offset  int64                `json:"offset"`
 	TopicID string               `json:"topic_id,omitempty"`
@@ -78,8 +77,8 @@ type cursor struct {
 	position
 	end  int64
 	noID bool // the topic has no id
-	// checked is the Witness that checkSame looks up next. It is an older one, because the newest may already come from
-	// a re-created topic.
+	// checked is the value of Witness at the last check for a re-created topic. The next check looks it up, because the
+	// current Witness might already come from the new topic.
 	checked topicidentity.Record
 	at      connect.Partition
 	split   bool    // another task reads a partition of the topic
@@ -222,7 +221,7 @@ func (r *sourceRun) add(ctx context.Context, admin *kadm.Client, t kadm.TopicDet
 		c.Offset = max(c.Offset, start)
 		r.cursors[at], c.checked = c, c.Witness
 		r.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{t.Topic: {n: kgo.NewOffset().At(c.Offset)}})
-		// Store no position yet, or the next run would skip the check of the first record for lost data.
+		// The first record is still to be checked for lost data. With a stored position, a restart would skip that.
 		if next == gaps.New && start > 0 {
 			continue
 		}

@@ -200,7 +200,7 @@ func (p *printer) run(ctx context.Context) error {
 		if p.c.group != "" {
 			p.cl.AllowRebalance()
 		}
-		// Flush even after a failure, because the printed records are committed.
+		// Flush even after a failure, because the offsets of these records will be committed.
 		if flushed := p.out.Flush(); err == nil {
 			err = flushed
 		}

@@ -178,8 +178,8 @@ func (rd *reader) give(l line) bool {
 	}
 }
 
-// skips reports whether a line is ignored. A blank line is ignored if it can't be a record, because the input is JSON
-// or the line lacks the key separator.
+// skips reports whether a line is ignored. Only blank lines are, and only if they can't be records: in JSON input, or
+// if they lack a required key separator.
 func (in *input) skips(line []byte) bool {
 	if len(bytes.TrimSpace(line)) > 0 {
 		return false

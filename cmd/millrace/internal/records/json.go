@@ -125,7 +125,7 @@ func parseJSON(line []byte) (*kgo.Record, error) {
 	return r, nil
 }
 
-// checkFields rejects a JSON object that is not a record. It would otherwise become a tombstone, without key and value.
+// checkFields rejects a JSON object that is not a record, so that it is not sent with a null key and value.
 func checkFields(line []byte) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
@@ -154,8 +154,8 @@ func checkFields(line []byte) error {
 	return nil
 }
 
-// bytesOf returns the bytes of a key or value. For a JSON string they are its contents, and for other JSON they are its
-// text. If the field is null or absent, bytesOf returns the parameter raw.
+// bytesOf returns the bytes of a key or value. A JSON string is unquoted, and other JSON is returned as it is. If text
+// is null or absent, the result is raw, which comes from the corresponding Base64 field.
 func bytesOf(name string, text json.RawMessage, raw []byte) ([]byte, error) {
 	switch {
 	case text == nil || string(text) == "null":

@@ -182,9 +182,9 @@ func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Rec
 	}
 }
 
-// delivery returns the context that limits a record's delivery time. The context ignores interrupts, because a record
-// that was read must be delivered. kgo's own delivery timeout is not enough: it counts from the record's timestamp, so
-// it works only for records that are stamped with the current time.
+// delivery returns the context for sending a record. It ignores interrupts, because a record that was read must be
+// delivered. If the record has its own timestamp, the context also has a timeout. kgo's delivery timeout does not work
+// for such a record, because it counts from the timestamp.
 func (p *producer) delivery(ctx context.Context, r *kgo.Record) (context.Context, context.CancelFunc) {
 	ctx = context.WithoutCancel(ctx)
 	if r.Timestamp.IsZero() {
@@ -238,8 +238,7 @@ func (p *producer) report(f *cli.Flags, w io.Writer, topic string, err error) er
 		Topic   string `json:"topic"`
 		Records int64  `json:"records"`
 		Bytes   int64  `json:"bytes"` // of keys and values
-		// Last names the last record of each partition, in the format that the "after" parameter of an interactive
-		// query takes.
+		// Last names the last record of each partition. An interactive query accepts it as its "after" parameter.
 		Last  []string `json:"last,omitempty"`
 		Error string   `json:"error,omitempty"`
 	}{Topic: topic, Records: p.acked, Bytes: p.bytes}

@@ -39,14 +39,14 @@ func newSchemaReader(url string, rawBytes bool) (*schemaReader, error) {
 	}), rawBytes}, nil
 }
 
-// types returns the decoders for a record's key and value. A decoder that is passed in, because the user has named a
-// type, takes precedence over the schema.
+// types returns the decoders for a record's key and value. It returns the given decoders, which come from the user's
+// flags, and replaces a nil one with a decoder that uses the record's schema.
 func (s *schemaReader) types(r *kgo.Record, key, value byteType) (_, _ byteType) {
 	if s != nil && key == nil {
 		key = func(b []byte) ([]byte, error) {
 			text, err := s.read(r, schemabinding.KeyHeader, b)
 			if err != nil && !errors.Is(err, schemabinding.ErrUnavailable) {
-				return b, nil // a number or a windowed key can begin with the same bytes as a key with a schema
+				return b, nil // probably no schema: other keys can begin with the same bytes by chance
 			}
 			return text, err
 		}
@@ -82,8 +82,8 @@ func (s *schemaReader) read(r *kgo.Record, header string, b []byte) ([]byte, err
 	return line.Bytes(), nil
 }
 
-// namesSchema reports whether a record's value appears to refer to a schema. It excludes the schema id 0, which no
-// schema has, because a small binary integer begins with the same bytes.
+// namesSchema reports whether a record's value appears to refer to a schema. Five leading zero bytes do not count: no
+// schema has the id 0, and a small binary integer begins that way.
 func namesSchema(r *kgo.Record) bool {
 	return len(r.Value) > 5 && r.Value[0] == 0 && schemaclient.Framed(r.Value) && !bytes.HasPrefix(r.Value, make([]byte, 5)) ||
 		slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == schemabinding.ValueHeader })

@@ -83,8 +83,8 @@ type topicPartition struct {
 	partition int32
 }
 
-// spans returns each partition's range from the start s to its current end, clamped to the log. If partitions is not
-// empty, only those partitions of each topic are read.
+// spans returns the offsets to read in each partition: from the position s to the partition's current end. If the slice
+// partitions is not empty, it selects the partitions of each topic.
 func (s start) spans(ctx context.Context, adm *kadm.Client, topics []string, partitions []int32, committed bool) (map[topicPartition]span, error) {
 	for giveUp := time.Now().Add(newLeaderTime); ; {
 		all, err := s.listSpans(ctx, adm, topics, partitions, committed)
@@ -162,8 +162,8 @@ func (s start) listSpans(ctx context.Context, adm *kadm.Client, topics []string,
 	return all, nil
 }
 
-// resolve returns the starting offset in a log with the range [first, end). The parameter after is the first offset at
-// or after the requested time, or -1 if there is none.
+// resolve returns the starting offset in a log with the range [first, end). For a start by time, the parameter after is
+// the offset that the broker has found for that time, or -1.
 func (s start) resolve(first, end, after int64) int64 {
 	at := first
 	switch s.kind {

@@ -18,8 +18,7 @@ type tracker struct {
 	assigned bool // set once partitions are assigned; until then the method done returns false
 }
 
-// trackAll returns a tracker for a consumer without a group, which reads the offset range (span) of every partition in
-// spans.
+// trackAll returns a tracker for a consumer without a group. spans holds the offsets to read in each partition.
 func trackAll(spans map[topicPartition]span) *tracker {
 	t := newTracker(spans)
 	t.assigned = true

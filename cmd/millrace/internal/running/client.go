@@ -108,7 +108,7 @@ func (c *Client) OpenAt(ctx context.Context, addr, path string) (io.ReadCloser, 
 	return body, err
 }
 
-// request sends a GET request for path below the base URL at. The caller closes the response body.
+// request sends a GET request for a path, relative to the given base URL. The caller closes the response body.
 func (c *Client) request(ctx context.Context, client *http.Client, at, path string) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at+path, nil)
 	if err != nil {
@@ -174,7 +174,7 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return errors.Join(json.UnmarshalRead(body, into), body.Close())
 }
 
-// lines calls the function each for every line of a response body.
+// lines passes every line of a response body to a callback.
 func lines(body io.Reader, each func(line []byte) error) error {
 	in := bufio.NewReader(body)
 	for {

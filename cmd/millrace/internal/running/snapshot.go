@@ -26,7 +26,7 @@ import (
 
 const (
 	snapshotPath = "/api/instance/snapshot"
-	// roundEvery is the pause before the instances are asked again for tasks that no instance had in the last round.
+	// roundEvery is the pause between two rounds. Each round asks all instances for the tasks that are still missing.
 	roundEvery = 300 * time.Millisecond
 	// unreachableWait is how long to wait for the tasks of an unreachable instance to move to other instances.
 	unreachableWait = 5 * time.Second
@@ -253,7 +253,7 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 	watch.Stop()
 	s.busy = nil
 	draining.Go(func() {
-		_, _ = io.Copy(io.Discard, events) // only comments follow, until the snapshot ends
+		_, _ = io.Copy(io.Discard, events) // only keep-alive comments follow, until the snapshot ends
 		cancel(errors.New("the instance has ended the snapshot"))
 	})
 	if s.all = begin.Tasks; len(s.all) == 0 {
@@ -271,7 +271,7 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 			continue
 		}
 		if p, ok := errors.AsType[*problem](err); ok {
-			// A missing snapshot has ended with its instance, so a retry may succeed.
+			// "no-such-snapshot" means that the instance has stopped meanwhile, so a retry may succeed.
 			s.permanent = s.permanent || !p.Retryable && p.Type != "urn:millrace:no-such-snapshot"
 			continue
 		}
@@ -309,7 +309,7 @@ func firstEvent(events *bufio.Reader, into any) error {
 	}
 }
 
-// task copies the files of a task from an instance's open snapshot, whose URL is at.
+// task copies the files of a task from an instance. The parameter at is the URL of the instance's open snapshot.
 func (s *snapshot) task(ctx context.Context, at, task string) error {
 	var files taskFiles
 	var text bytes.Buffer

@@ -92,8 +92,8 @@ func (f *flags) newRegister() *cobra.Command {
 	})
 }
 
-// asRegistered is a special version number. With it, package sr runs the same compatibility check as a registration
-// would.
+// asRegistered is a special version number for package sr. It checks a schema's compatibility as if the schema were
+// being registered.
 const asRegistered = -2
 
 func (f *flags) newCheck() *cobra.Command {

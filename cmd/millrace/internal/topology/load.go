@@ -30,8 +30,8 @@ type loader struct {
 
 var address = regexp.MustCompile(`^https?://|^[^/\\]*:\d+/?$`)
 
-// load loads the description that arg names. Its errors never map to exit code 1, because "topology diff" reserves that
-// code for an upgrade that would lose something or fail to start.
+// load loads the description that arg names. Its errors never cause exit code 1, which "topology diff" reserves for an
+// unsafe upgrade.
 func (l loader) load(ctx context.Context, arg string) (d *processor.Description, err error) {
 	bounded, cancel := context.WithTimeout(ctx, l.flags.Timeout)
 	defer cancel()
@@ -86,7 +86,7 @@ func fromFile(ctx context.Context, path string) (*processor.Description, error) 
 // callsMain reports whether an executable contains millrace.Main, which implements --describe. Stripped executables
 // still contain the name.
 func callsMain(in *bufio.Reader) bool {
-	// The name also matches MainWith. It is built from two parts, so that this binary does not contain it.
+	// The name is built from two parts, so that the millrace command does not contain it. It also matches MainWith.
 	name := fmt.Appendf(nil, "millrace/millrace.%s", "Main")
 	for {
 		part, err := in.Peek(in.Size())

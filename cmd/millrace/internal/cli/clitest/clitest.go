@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 )
 
-// Broker starts an in-memory broker that runs until the test ends, and returns flags that connect to it. Commands write
-// their own defaults to the flags, so a test must not use one Flags value for two commands concurrently.
+// Broker starts an in-memory broker that runs until the test ends, and returns flags that connect to it. Concurrent
+// commands must not share the flags, because each command writes its defaults into them.
 func Broker(t testing.TB) *cli.Flags {
 	t.Helper()
 	b, err := broker.Open(context.Background(), broker.Config{Logger: slog.New(slog.DiscardHandler)})

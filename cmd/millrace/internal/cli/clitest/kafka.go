@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )
 
-// Both runs a test against Millrace's broker and against Apache Kafka. Each starts without topics and without empty
-// groups.
+// Both runs a test against Millrace's broker and against Apache Kafka. Topics and idle groups of earlier tests are
+// deleted first.
 func Both(t *testing.T, test func(t *testing.T, f *cli.Flags)) {
 	t.Run("on this broker", func(t *testing.T) { test(t, Broker(t)) })
 	t.Run("on Apache Kafka", func(t *testing.T) {
