@@ -118,7 +118,7 @@ func All(ctx context.Context, app *processor.App) Overview {
 	others, silent := queryPeers[Status](ctx, app, StatusPath)
 	o := Overview{[]Status{own}, silent}
 	for _, other := range others {
-		// This happens if an instance on another machine advertises a loopback address.
+		// An instance on another machine may advertise a loopback address, where another application responds here.
 		if other.Application != own.Application {
 			o.Silent = append(o.Silent, Silent{Address: other.Address, Error: "another application serves that address"})
 			continue

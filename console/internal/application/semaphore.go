@@ -25,7 +25,7 @@ func (p semaphore) tryAcquire() bool {
 
 // acquire waits for a slot. It returns false if ctx ends first.
 func (p semaphore) acquire(ctx context.Context) bool {
-	// Succeed even if ctx has ended, so that the request fails with ctx's error and not with "too many".
+	// Take a free slot even if ctx has ended, so that the request does not wrongly fail with "too many".
 	if p.tryAcquire() {
 		return true
 	}

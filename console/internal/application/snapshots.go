@@ -107,8 +107,7 @@ func (s *Snapshots) find(w http.ResponseWriter, r *http.Request) *engine.Snapsho
 	return snapshot
 }
 
-// Task lists the files of a task. From then on the snapshot serves these files, and no longer those of the task that
-// was listed before.
+// Task lists the files of a task, and makes them available for download. This ends access to the previous task's files.
 func (s *Snapshots) Task(w http.ResponseWriter, r *http.Request) {
 	snapshot := s.find(w, r)
 	if snapshot == nil {

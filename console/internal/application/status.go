@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A Status describes one instance at one moment. Counts of records and drops cover the instance's current tasks, since
-// they were assigned to it. Times are ms since the Unix epoch.
+// A Status describes one instance at one moment. Records and drops are counted only for the instance's current tasks,
+// from the time of their assignment. Times are ms since the Unix epoch.
 type Status struct {
 	Application string `json:"application"`
 	Instance    string `json:"instance,omitzero"` // its id in the group, if it is known
@@ -74,7 +74,7 @@ type Task struct {
 	ToRestore   int64   `json:"toRestore"`
 	RestoreLeft float64 `json:"restoreLeft,omitzero"`
 	StateBytes  int64   `json:"stateBytes"` // on disk
-	// Spilled counts the buffers of the operators Suppress and EmitEvery whose index no longer fits in memory.
+	// Spilled counts the buffers of Suppress and EmitEvery operators that have become too large to index in memory.
 	Spilled int64 `json:"spilledBuffers,omitzero"`
 	// Portions is above 0 while the task emits a large number of results in chunks. The task's input waits meanwhile.
 	Portions int64 `json:"portions,omitzero"`
@@ -198,7 +198,7 @@ func inputsOf(all []processor.InputProgress) []Input {
 	return inputs
 }
 
-// stepsOf returns all operators. If several operators have the same Place, the first one gets the drop counts of all.
+// stepsOf returns all operators. Drops are counted by source location, and reported for the first operator there.
 func stepsOf(engine *engine.App, dropped map[processor.Drop]int64, waiting, watermarks map[string]int64) []Step {
 	steps := []Step{}
 	for _, sub := range slices.Concat(engine.Plan().Subs, engine.Plan().Globals) {

@@ -33,8 +33,8 @@ type Stores struct {
 	known map[string]query.JSONRows
 }
 
-// The limits on open requests. They exist because a scan keeps one committed version of each partition's store from
-// being freed. A watch does so too, but only at its start.
+// The limits on open requests. They bound memory and disk use, because a scan keeps an old version of each store from
+// being freed. So does a watch, while it sends its initial rows.
 const (
 	maxScans   = 100
 	maxWatches = 1000

@@ -216,7 +216,7 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 	return all, nil
 }
 
-// search reads the topic in growing rounds until it has enough records, reaches the end, or times out.
+// search reads ever larger offset ranges, one per round, until it has enough records, reaches the end, or times out.
 func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 	left, err := c.spans(ctx, &s)
 	if err != nil {
@@ -268,7 +268,7 @@ func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 type finder struct {
 	search
 	kept map[int32][]*kgo.Record // in the order of their offsets
-	// cut holds, for each partition, the offset of the nearest match that was left to the next search.
+	// cut holds, for each partition, the offset of the first match in search order that did not fit into kept.
 	cut      map[int32]int64
 	bytes    int // the size of the records in kept
 	searched int64
@@ -371,8 +371,8 @@ func (s *search) matches(r *kgo.Record) bool {
 	return bytes.Contains(shown.Key, s.contains) || bytes.Contains(shown.Value, s.contains)
 }
 
-// found builds the result: it sorts the matches by time and sets the position of the next search. The parameter left
-// holds the ranges that were not searched.
+// found builds the result: it sorts the matches by time and sets the position of the next search. Its argument holds
+// the ranges that were not searched.
 func (f *finder) found(left map[int32]span) *Found {
 	var all []*kgo.Record
 	for _, kept := range f.kept {
@@ -407,7 +407,7 @@ func (f *finder) found(left map[int32]span) *Found {
 	return out
 }
 
-// leave adjusts next, the starting offsets of the next search, so that they include the record at an offset.
+// leave moves a partition's position in next back, if needed, so that the next search covers the given offset.
 func (f *finder) leave(next map[int32]int64, partition int32, offset int64) {
 	if f.forward {
 		next[partition] = min(next[partition], offset)

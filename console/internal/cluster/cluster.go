@@ -37,7 +37,7 @@ type Cluster struct {
 }
 
 // New returns a Cluster that creates its Kafka clients with the function open. The function texts returns the key and
-// value encodings of a topic, or invalid values if they are unknown.
+// value encodings of a topic. For an unknown topic it returns zero values.
 func New(open func(...kgo.Opt) (*kgo.Client, error), texts func(topic string) (keys, values serdecore.Text)) (*Cluster, error) {
 	client, err := open()
 	if err != nil {

@@ -88,7 +88,7 @@ func (c *Cluster) newestHeartbeats(ctx context.Context) ([]Heartbeat, error) {
 	return all, nil
 }
 
-// isHeartbeats reports whether a topic is "heartbeats" or a copy of it, with any separator.
+// isHeartbeats reports whether a topic is "heartbeats" or a copy, such as "west.heartbeats" or "west_heartbeats".
 func isHeartbeats(topic string) bool {
 	prefix, ok := strings.CutSuffix(topic, "heartbeats")
 	return ok && (prefix == "" || strings.ContainsAny(prefix[len(prefix)-1:], "._-"))
@@ -119,7 +119,8 @@ func (c *Cluster) readHeartbeats(ctx context.Context, topic string, b *beats) er
 // heartbeatOf decodes a record in the format of MirrorMaker 2 (Heartbeat.java), and reports whether it is valid. The
 // record's layout is:
 //
-//	key: source string | target string    value: version int16 | timestamp int64
+//	key:   source alias (string), target alias (string)
+//	value: version (int16), timestamp (int64)
 func heartbeatOf(r *kgo.Record) (Heartbeat, bool) {
 	key, value := kbin.Reader{Src: r.Key}, kbin.Reader{Src: r.Value}
 	h := Heartbeat{Topic: r.Topic, Source: strings.ToValidUTF8(key.String(), "?"), Target: strings.ToValidUTF8(key.String(), "?")}

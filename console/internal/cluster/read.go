@@ -18,11 +18,11 @@ import (
 	"github.com/millrace/millrace/internal/kafka/decompress"
 )
 
-// quietTime is how long the method read waits for a record before it treats the rest of an offset range as empty.
-// Compaction may have removed the last records of the range.
+// quietTime is how long to wait for the next record of an offset range. After that the range counts as finished,
+// because compaction may have removed its last records.
 const quietTime = time.Second
 
-// read calls the function each for every record in the given offset ranges, in offset order within a partition.
+// read passes every record in the given offset ranges to a callback, in offset order within a partition.
 func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, each func(*kgo.Record)) error {
 	at := map[int32]kgo.Offset{}
 	for p, in := range spans {

@@ -50,8 +50,8 @@ func latest(s *subjects.State, n subjects.Name) *subjects.Version {
 	return cmp.Or(subjects.First(s.Newest(n), subjects.Live), subjects.First(s.Newest(n), subjects.All))
 }
 
-// withSubjects reads the registry's topic to its end and passes the resulting state to the function look. A cluster
-// without the topic has no subjects.
+// withSubjects reads the registry's topic to its end and passes the resulting state to a callback. A cluster without
+// the topic has no subjects.
 func (c *Cluster) withSubjects(r *http.Request, look func(*subjects.State)) error {
 	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()

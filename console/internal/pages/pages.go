@@ -60,7 +60,7 @@ func Login(w http.ResponseWriter, r *http.Request, status int) {
 	if status == http.StatusForbidden {
 		wrong = "Wrong token."
 	}
-	// The page is served at any path.
+	// The login page may be served at any path, so its links need the relative path to the console's root.
 	root := "./" + strings.Repeat("../", max(strings.Count(r.URL.EscapedPath(), "/")-1, 0))
 	page(w, status, []byte(strings.NewReplacer("{{wrong}}", wrong, "{{root}}", root).Replace(string(read("login.html")))))
 }

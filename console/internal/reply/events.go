@@ -64,7 +64,7 @@ func (e *Events) Send(event string, v any) error {
 	return e.err
 }
 
-// run flushes buffered events, and sends keep-alive comments while there are none. It does not poll.
+// run flushes buffered events, and sends a keep-alive comment when there has been no event for quietTime.
 func (e *Events) run() {
 	defer close(e.done)
 	timer := time.NewTimer(quietTime)
@@ -96,7 +96,7 @@ func (e *Events) run() {
 	}
 }
 
-// send writes the buffer. A slow client blocks only the goroutine that sends events to that client.
+// send writes the buffered events to the client.
 func (e *Events) send() {
 	if e.err == nil {
 		_ = e.control.SetWriteDeadline(time.Now().Add(sendTime)) // not every server supports deadlines
