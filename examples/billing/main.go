@@ -71,7 +71,7 @@ func check(u Use) (Use, error) {
 }
 
 func main() {
-	// Without MaxAhead, one meter whose clock is a day ahead would advance event time so far that DropDuplicates would
+	// Without MaxAhead, a meter whose clock is a day ahead would advance event time by a day, and DropDuplicates would
 	// forget all ids.
 	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{MaxAhead: time.Hour}})
 }

@@ -46,8 +46,7 @@ func topology() *processor.Topology {
 		GroupByKey().
 		Sessions(window.Session(30*time.Minute).Grace(15*time.Minute)).
 		Emit(window.OnClose).
-		// Keep visits in the store for a day, so that they are still emitted after a pause of that length in the
-		// clicks.
+		// Keep visits in the store for a day, so that they are still emitted if no clicks arrive for that long.
 		Aggregate("visits", pages, ktable.Retention(24*time.Hour))
 	kstream.FromTable(visits).
 		Map(func(visit window.SessionKey[string], seen opt.V[[]string]) (string, string) {

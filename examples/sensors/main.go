@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Sensors computes a moving average per sensor, using windows that count records. After every 5 readings it emits the
-// average of the last 20, regardless of their timing. The first average is emitted with the 20th reading. If a sensor
-// falls silent, its last readings are not lost: a minute after a window's first reading, the average of the readings so
-// far is emitted.
+// average of the last 20, starting with the 20th reading. A window that is not full a minute after its first reading is
+// emitted as it is, so the last readings of a silent sensor are not lost.
 //
 //	go run ./examples/sensors
 //	seq 1 60 | sed 's/^/boiler:/' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t readings -K:
 //	kcat -C -b 127.0.0.1:9092 -t averages -f '%k %s\n'
 //
-// That minute is measured in event time. The readings of any sensor in the same partition advance it.
+// The minute is measured in event time, which the readings of all sensors in the same partition advance.
 package main
 
 import (

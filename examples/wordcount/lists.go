@@ -20,7 +20,7 @@ type fileList struct {
 	files []file
 }
 
-// skip removes the input that was already fed. Its argument is the place recorded with the partition's last line.
+// skip removes the input that was already fed. Its argument is the position at which feeding stopped.
 func (l *fileList) skip(at place) {
 	n := min(at.file-l.first, int64(len(l.files)))
 	if n < 0 {
@@ -100,8 +100,7 @@ func (f *feeder) lastPlaces(ctx context.Context) ([]place, error) {
 		return nil, err
 	}
 	if slices.Contains(found, false) {
-		// Some partition's last record has no place, because another producer wrote it or the partition is empty.
-		// Search the whole topic.
+		// A partition is empty, or another producer wrote its last record. Search the whole topic.
 		if err := f.read(ctx, Lines.Name(), startOf, note); err != nil {
 			return nil, err
 		}
@@ -113,8 +112,8 @@ func startOf(start, _ int64) int64 { return start }
 
 func lastOf(start, end int64) int64 { return max(start, end-1) }
 
-// read calls the function each for the records of a topic, up to the current end of each partition. The function from
-// chooses a partition's first offset to read, given its start and end offsets.
+// read passes the records of a topic to a callback, up to the current end of each partition. The function from is given
+// a partition's start and end offsets, and returns the offset at which to begin.
 func (f *feeder) read(ctx context.Context, topic string, from func(start, end int64) int64, each func(*kgo.Record) error) error {
 	admin := kadm.NewClient(f.client)
 	starts, err := admin.ListStartOffsets(ctx, topic)

@@ -109,7 +109,7 @@ func run(ctx context.Context, f flags, stdin io.Reader, stdout io.Writer) (err e
 		bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 		defer cancel()
 		if cerr := i.Close(bound); err == nil {
-			err = cerr // an earlier error wins: Close would only repeat it or report its consequence
+			err = cerr // only if there was no earlier error, which is the likely cause of this one
 		}
 	}()
 	if err := i.CreateTopics(ctx, int32(f.partitions), filesTopic); err != nil {

@@ -71,7 +71,7 @@ func (s *screen) show(v view) {
 	s.last = v
 }
 
-// leave prints the final top words if the output is not a terminal, where show omits them.
+// leave prints the most frequent words at the end of a run. A terminal already shows them, so it gets nothing.
 func (s *screen) leave() {
 	if s.terminal {
 		return

@@ -109,8 +109,8 @@ func (w *work) watch(ctx context.Context, fed <-chan struct{}) error {
 	}
 }
 
-// settle waits until all input is counted and the results have arrived. It checks in order that the group has committed
-// all lines, that it has committed all repartitioned words, and that the results are read to the end of their topic.
+// settle waits until all input is counted and the results have arrived. It waits for three things in turn: the commit
+// of all lines, the commit of all repartitioned words, and the last record of the results topic.
 func (w *work) settle(ctx context.Context, tick <-chan time.Time) error {
 	const words = "wordcount-by-word-repartition"
 	for _, step := range []func(context.Context) (bool, error){

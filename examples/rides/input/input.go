@@ -29,8 +29,8 @@ const quietRegion = "outback"
 // arguments give the same records.
 //
 // Trips and pings arrive up to a minute after their event time, and their event times are unique. Drivers move, are
-// deleted and come back, and cities are renamed. A change of a driver or a city never arrives before an earlier trip of
-// that driver or city. The last records are one ping per driver and one trip, all at the end time.
+// deleted and come back, and cities are renamed. No delayed trip is overtaken by a change of its driver or city. The
+// last records are one ping per driver and one trip, all at the end time.
 func History(seed uint64, begin, end time.Time) []*kgo.Record {
 	g := generator{rnd: rand.New(rand.NewPCG(seed, 0)), now: begin}
 	for c := range cities {
