@@ -86,9 +86,8 @@ func (a *api) named(p *printer, name string, t *types.Named) {
 	}
 }
 
-// iface lists an interface. If programs can implement the interface or use it as a constraint, a new method would break
-// them, so the whole interface becomes one line. Any other interface may gain methods, so each method gets its own
-// line.
+// iface lists an interface. An interface that programs can implement, or use as a constraint, must not gain methods, so
+// it is listed as a single line. Any other interface gets one line per method.
 func (a *api) iface(p *printer, name, params string, u *types.Interface) {
 	whole := p.typ(u)
 	theirs := !p.internal

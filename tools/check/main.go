@@ -77,8 +77,7 @@ func git(args ...string) (string, error) {
 }
 
 // changedPackages returns the packages that the files belong to, as relative patterns grouped by module directory. Test
-// data and embedded files belong to the nearest package above them. The root package is an exception: only its Go files
-// count.
+// data and embedded files belong to the nearest package above them, unless that is the root package.
 func changedPackages(tree fs.FS, files []string) map[string][]string {
 	nearest := func(dir, pattern string) string {
 		for ; dir != "."; dir = path.Dir(dir) {

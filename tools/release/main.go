@@ -101,8 +101,8 @@ func (r release) prepare(test func() error) error {
 	return r.run("git", "commit", "-qam", "cmd/millrace: build from the checkout again after "+r.version)
 }
 
-// commandEdits returns two argument lists for the go command, which edit the go.mod of the millrace command. The list
-// drop makes that module require the released modules, and the list restore makes it use the checkout again.
+// commandEdits returns the arguments for two edits of the millrace command's go.mod. The first edit makes it require
+// the released modules, and the second makes it use the checkout again.
 func (r release) commandEdits() (drop, restore []string) {
 	drop, restore = []string{"-C", commandDir, "mod", "edit"}, []string{"-C", commandDir, "mod", "edit"}
 	for _, dir := range append([]string{""}, connectors...) {
