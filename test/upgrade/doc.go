@@ -5,11 +5,10 @@
 //
 //   - pebble.tar.zst and rocksdb.tar.zst are data directories that the release wrote when make.sh ran. results.txt is
 //     the output of an uninterrupted run.
-//   - job is the program that wrote them. It also compiles with the current code. The job of 30fd65b2 is in
-//     internal/released/testdata and cannot move, because the format fingerprints of its stores of generic types
-//     contain its import path.
-//   - broker.tar.zst and cluster.tar.zst hold the users, ACLs, quotas, schemas and connectors that package site stored.
-//     94ee7f8 had none of these features.
+//   - job is the program that wrote them. It also compiles with the current code. The job of release 30fd65b2 must stay
+//     in internal/released/testdata, because its stored data contains that import path.
+//   - broker.tar.zst and cluster.tar.zst hold users, ACLs, quotas, schemas and connectors, as created by package site.
+//     Release 94ee7f8 had none of these features.
 //
 // The directory of 94ee7f8 has two more entries. source.tar.zst is the source of that release's engine. The program in
 // the directory instance is built with that engine, to test a rolling update.

@@ -8,10 +8,9 @@
 // the directories python and node.
 //
 // A program gets the address of a broker without topics, and reports outcomes. An outcome is a JSON object with a
-// scenario, a step and a result, and contains no ids or times that differ between runs. Programs that do the same thing
-// use the same step name. A program omits the steps that its client does not support. If it does something else
-// instead, that step has another name. For example, kcat and kafka-go cannot pause a partition, so they have a step in
-// which the partition stays "unread".
+// scenario, a step and a result, and contains no ids or times that differ between runs. Steps that do the same thing
+// have the same name in all programs. If a client does not support a step, its program omits the step, or has a
+// substitute with another name. For example, kcat and kafka-go cannot pause a partition, so they leave it "unread".
 //
 // The outcomes on both brokers must be equal. They must also equal the program's outcomes in testdata/outcomes.jsonl,
 // which were recorded from Apache Kafka ("make test-clients CLIENTFLAGS=-rewrite" records them again). Each line of the
