@@ -46,9 +46,8 @@ func OnlyLong(t testing.TB) {
 
 // Integration skips a test that needs more than Go and gcc, except in the integration and long tiers.
 //
-// "make test-integration" runs all tests of a few directories. Elsewhere it runs only tests whose names begin with
-// TestIntegration, so CI would never run an integration test with another name. To catch that mistake, Integration
-// fails such a test under "make test", which does not cover those few directories.
+// Except in a few directories, "make test-integration" runs only tests whose names begin with TestIntegration. CI would
+// never run an integration test with another name, so Integration makes such a test fail under "make test".
 func Integration(t testing.TB) {
 	t.Helper()
 	switch name := tier(); {

@@ -2,10 +2,10 @@
 
 // Package gctune adjusts GOGC and the memory limit of Go's garbage collector after each collection cycle.
 //
-// A cycle takes a fixed time, plus time for each pointer that it follows. Go lets garbage grow in proportion to all
-// live bytes, although most of the engine's bytes contain no pointers and so cost a cycle nothing. As a result, a low
-// constant GOGC collects a small heap all the time, and a high one lets a large heap grow to several times its size for
-// no gain. The settings affect the whole process, so only main programs use this package.
+// A cycle takes a fixed time, plus time for each pointer that it follows. Most of the engine's bytes contain no
+// pointers, so they cost a cycle nothing, but GOGC counts them too. No constant GOGC suits all heaps: a low one
+// collects a small heap all the time, and a high one lets a large heap grow to several times its size for no gain. The
+// settings affect the whole process, so only main programs use this package.
 package gctune
 
 import (
@@ -21,10 +21,10 @@ const (
 	maxPercent = 400
 	// minPercent keeps the number of cycles low while a large heap grows.
 	minPercent = 25
-	// usualHeadroom is the amount of garbage, in bytes, that makes the fixed time of a cycle negligible.
+	// usualHeadroom is how many bytes of garbage may pile up between cycles. It makes their fixed cost negligible.
 	usualHeadroom = 64 << 20
-	// usualHeap caps that headroom: the live heap plus the headroom does not exceed it. A program with that much state
-	// needs less headroom, because it spends longer on each record, so the cycles are a smaller share of its time.
+	// usualHeap shrinks that headroom as the live heap grows, so that their sum stays within this size. A program with
+	// much state processes records more slowly, so it can afford more cycles per record.
 	usualHeap = 176 << 20
 )
 
@@ -62,8 +62,8 @@ func read(metric string) uint64 {
 	return s[0].Value.Uint64()
 }
 
-// manage controls one garbage collector setting. It applies the value first immediately, and the result of the function
-// next after each cycle. It does nothing if the environment variable is set.
+// manage controls one garbage collector setting, unless the environment variable is set. It sets the initial value
+// immediately. After each cycle it calls the function next for a new value.
 func manage(variable string, swap func(int64) int64, first int64, next func() int64) (stop func()) {
 	if os.Getenv(variable) != "" {
 		return func() {}

@@ -36,10 +36,12 @@ import (
 // allocations block.
 const trimEvery = 10 * time.Second
 
-// Tune makes malloc return large blocks to the system as soon as they are freed. By default glibc raises its threshold
-// for "large" up to 32 MiB, and a cache of 96 MiB was then seen to take 250 MiB. Tune also returns the pages of free
-// gaps periodically, until stop is called. Finally, it keeps glibc from creating more arenas, because each arena has
-// its own gaps. Existing threads keep their arenas.
+// Tune changes glibc's malloc in three ways:
+//
+//   - Large blocks go back to the system as soon as they are freed. By default glibc raises its threshold for "large"
+//     up to 32 MiB, and a cache of 96 MiB was then seen to take 250 MiB.
+//   - Free gaps go back every trimEvery, until stop is called.
+//   - No more arenas are created, because each arena has its own gaps.
 //
 // MALLOC_ARENA_MAX, MALLOC_MMAP_THRESHOLD_, MALLOC_TRIM_THRESHOLD_ and GLIBC_TUNABLES in the environment take
 // precedence. Other C libraries are left alone.

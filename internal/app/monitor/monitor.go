@@ -138,10 +138,9 @@ func (s *Server) Serve(c Checks) {
 	})
 }
 
-// guard wraps mux so that an unauthorized request can learn only the status codes of the health probes. Without Admits,
-// a listener on a loopback address checks the Host header, against DNS rebinding. A listener on a public address does
-// not, because scrapers and probes reach it under their own names, and a sidecar may forward their requests over the
-// loopback interface.
+// guard wraps mux so that an unauthorized request can learn only the status codes of the health probes. If Admits is
+// nil and the listener is on a loopback address, guard checks the Host header, against DNS rebinding. It does not for a
+// public listener, which scrapers and probes reach under any host name, also through a local sidecar.
 func (c *Checks) guard(mux *http.ServeMux, public bool) http.Handler {
 	probes := map[string]func() error{"/healthz": c.Healthy, "/readyz": c.Ready}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

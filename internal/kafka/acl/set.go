@@ -61,7 +61,7 @@ type Client struct {
 // A Decision is the result of checking one operation against a Set.
 type Decision struct {
 	By      *ACL // an ACL that denies the operation, else one that allows it, else nil; read-only
-	Guarded bool // the resource has ACLs, for any principal and operation
+	Guarded bool // the resource has at least one ACL, even if for another principal or operation
 }
 
 // Allows reports whether the operation is allowed. ifNoACL is the value of the config allow.everyone.if.no.acl.found.
@@ -109,7 +109,7 @@ func (s *Set) applying(on Resource, visit func(rules)) {
 
 // AllowsSome reports whether a client may perform op on at least one resource of type t.
 func (s *Set) AllowsSome(c Client, op Operation, t Type, ifNoACL bool) bool {
-	const fresh = "\xff" // invalid UTF-8, so no ACL's name ends with it
+	const fresh = "\xff" // invalid UTF-8: a name that ends with it equals no ACL's name
 	allows := func(name string) bool { return s.Decide(c, op, Resource{t, name}).Allows(ifNoACL) }
 	if allows(fresh) {
 		return true

@@ -28,9 +28,8 @@ const ProtocolType = "millrace-connect"
 // Topic returns the name of a group's status topic.
 func Topic(group string) string { return group + "-status" }
 
-// FixedGroup returns the name of the group that workers with a fixed set of connectors join. The parameter connector is
-// the first of the connectors' names. These workers keep their state in the topics of the given group. They join a
-// separate group so that the rebalances of other workers do not wait for them.
+// FixedGroup returns the consumer group for workers that run a fixed set of connectors, given the first connector's
+// name. Such workers share the topics of the given worker group, but not its rebalances, which would wait for them.
 func FixedGroup(group, connector string) string { return group + "+" + connector }
 
 // SinkGroup returns the consumer group of a sink.
@@ -60,8 +59,8 @@ type Task struct {
 	Restarts  int64  `json:"restarts"`           // after failures, on this worker
 	RetryAt   int64  `json:"retry_at,omitempty"` // of a failed task, ms since the Unix epoch
 	Finished  bool   `json:"finished,omitempty"` // a source is exhausted
-	// Resumed is set once a sink has its partitions, and its consumer group's offsets are not ahead of what the
-	// external system has stored.
+	// Resumed is set once a sink task has its partitions. From then on, the committed offsets of its consumer group
+	// cover only records that the external system has stored.
 	Resumed bool `json:"resumed,omitempty"`
 	// Records and Rejected count the task's records on this worker. The status topic has their values as of the last
 	// change of State.

@@ -13,15 +13,15 @@ func Sum(b []byte) uint32 { return Update(0, b) }
 // Update extends the checksum sum with the bytes of b.
 func Update(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
 
-// Rehead returns the new checksum of some data whose first bytes (its head) have changed. sum is the old checksum. The
-// slices before and after are the old and the new head, and have the same length. rest is the number of bytes that
-// follow the head. Those bytes are not read, so damage to them stays detectable.
+// Rehead updates the checksum sum after the first bytes of the data have changed. It takes the old and the new version
+// of those bytes, which have the same length, and the number of bytes that follow them. The bytes that follow are not
+// read, so damage to them stays detectable.
 func Rehead(sum uint32, before, after []byte, rest int) uint32 {
 	// The checksum is linear, so the difference between the heads propagates as if the rest were zeros.
 	return sum ^ afterZeros(Sum(before)^Sum(after), rest)
 }
 
-// one is the polynomial x^0.
+// one is the polynomial 1. The bits are reversed, as usual for CRC-32C: the highest bit is the coefficient of x^0.
 const one = 1 << 31
 
 // afterZeros returns the polynomial p times x^(8*n), modulo the CRC polynomial.

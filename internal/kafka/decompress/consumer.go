@@ -19,8 +19,8 @@ type Consumer struct {
 	backlog *Backlog
 }
 
-// Open opens a Consumer with the function open. It first opens a temporary client without the options, to get that
-// client's decompressor.
+// Open opens a Consumer. It calls the function open twice: first for a temporary client, from which it takes the
+// decompressor, and then for the consumer's client, with the given options.
 func Open(open func(...kgo.Opt) (*kgo.Client, error), options ...kgo.Opt) (*Consumer, error) {
 	plain, err := open()
 	if err != nil {
@@ -128,7 +128,7 @@ func (b *Backlog) Polled(fetches kgo.Fetches) kgo.Fetches {
 			}
 		}
 	}
-	if postponed && fetches.Empty() { // the backlog stems from fetches that the client has dropped, as in a rebalance
+	if postponed && fetches.Empty() { // the client has discarded the counted fetches, as in a rebalance
 		clear(b.bytes)
 		b.total = 0
 	}

@@ -67,7 +67,7 @@ func New(pools ...kgo.Pool) Codecs {
 // Decompress implements kgo.Decompressor.
 func (c Codecs) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	if codec == kgo.CodecGzip && gzipSize(src) > int64(c.limit) {
-		return nil, tooLarge(c.limit) // the codec would allocate three times the limit to find that out
+		return nil, tooLarge(c.limit) // checked early, because the codec would first allocate three times the limit
 	}
 	plain, err := c.inner.Decompress(src, codec)
 	if errors.Is(err, kgo.ErrMaxDecompress) {
@@ -76,7 +76,7 @@ func (c Codecs) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, 
 	return plain, err
 }
 
-// gzipSize returns the size that gzip data states at its end, or 0 if that can't be true.
+// gzipSize returns the decompressed size that the gzip trailer claims, or 0 if that size is impossibly large.
 func gzipSize(src []byte) int64 {
 	const bestRatio = 1032 // of deflate
 	if len(src) < 4 {

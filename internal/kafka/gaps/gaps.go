@@ -31,8 +31,7 @@ type Guard struct {
 	Warn   bool // log a gap and continue
 	Log    *slog.Logger
 	Client *kgo.Client
-	// Value returns the value of a record, as the connector's converter decodes it. It must not return an error for a
-	// record that is merely invalid.
+	// Value decodes a record's value with the connector's converter. A malformed record must not cause an error.
 	Value func(*kgo.Record) ([]byte, error)
 
 	next map[partition]int64
@@ -81,7 +80,7 @@ func (g *Guard) Check(ctx context.Context, f kgo.FetchTopicPartition) (err error
 	default:
 		i := slices.IndexFunc(f.Records, func(r *kgo.Record) bool { return r.Value != nil && !r.Attrs.IsControl() })
 		if i < 0 {
-			return nil // a later record decides
+			return nil // no record has a value, so check the next fetch instead
 		}
 		err = g.checkFirst(ctx, p, f.Records[i], start)
 	}
@@ -100,9 +99,9 @@ func (g *Guard) deleted(ctx context.Context, p partition, from, start int64) err
 		"have the source send its records again")
 }
 
-// checkFirst checks the first record that a new consumer reads from a log whose beginning was deleted. A deleted
-// beginning is normal, except in a topic of database change events. Such events add up to a complete table only if the
-// first one truncates the table.
+// checkFirst checks the first record that a new consumer reads from a log whose beginning was deleted. That is normally
+// no gap. But database change events describe a complete table only if they begin with a truncation, as a snapshot of
+// the table does.
 func (g *Guard) checkFirst(ctx context.Context, p partition, first *kgo.Record, start int64) error {
 	value, err := g.Value(first)
 	if err != nil || !continuesTable(value) || g.onlyCompacted(ctx, p.topic) {

@@ -16,9 +16,8 @@ const fullReplication = 3
 type attempt struct {
 	Topic
 	replicas int16
-	// omitted has one bit for each optional config, which is set if the request leaves that config out. A rejection
-	// does not say which config caused it, so omitted counts upwards through all subsets. The first request that
-	// succeeds therefore leaves out only the configs that the cluster rejects.
+	// omitted is a bit mask of the optional configs that the request leaves out. A rejection does not say which config
+	// caused it, so each retry increments the mask to try the next subset.
 	omitted uint
 }
 

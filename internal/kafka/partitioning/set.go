@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// A Set is a set of schemes by which a producer may have partitioned a topic. A scheme is a partitioner, together with
-// the part of the key that it hashes. The key of a windowed result ends with bytes that encode its window, and a
-// producer may hash the key with or without them. Bit i stands for the partitioner Known[i] without the window, and bit
-// 3+i for Known[i] with the window. Sets are stored with committed offsets: see docs/reference/offset-metadata.md.
+// A Set is a set of schemes by which a producer may have partitioned a topic. Each of the three [Known] partitioners
+// gives two schemes, because the key of a windowed result ends with its window. Bits 0 to 2 stand for hashing the key
+// without the window, and bits 3 to 5 for hashing the whole key. Sets are stored with committed offsets: see
+// docs/reference/offset-metadata.md.
 type Set uint8
 
 // Sets of all known partitioners.

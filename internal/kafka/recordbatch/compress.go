@@ -17,11 +17,11 @@ import (
 const (
 	lz4Block    = lz4.Block64Kb
 	snappyBlock = 32 << 10
-	lz4Fast     = 9 // Kafka's default level stands for LZ4's fast method
+	lz4Fast     = 9 // Kafka's default LZ4 level, which selects the fast algorithm
 )
 
-// A Compressor compresses the bytes written between Reset and Close. An implementation must not use a channel, because
-// compressors are reused, and in a user's test a channel could not pass from one testing/synctest bubble to another.
+// A Compressor compresses the bytes written between Reset and Close. An implementation must not use a channel: users'
+// tests may reuse a compressor across testing/synctest bubbles, and a channel works in only one bubble.
 type Compressor interface {
 	io.WriteCloser
 	Reset(out io.Writer)

@@ -19,7 +19,7 @@ const (
 	maxZstdFrame  = 1 << 30   // the largest size that a zstd frame may claim
 	maxSnappyGain = 64        // the highest possible compression ratio of a snappy block
 	maxSnappyRaw  = 128 << 20 // the largest unframed snappy block, which is decompressed in one piece
-	keptBytes     = 8 << 20   // larger buffers are not reused; this holds zstd's window up to level 19
+	keptBytes     = 8 << 20   // larger buffers are not reused; enough for the window of zstd level 19
 )
 
 // A Decompressor streams the records of one batch at a time. Its memory is bounded by the constants above, not by the

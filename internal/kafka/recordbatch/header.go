@@ -27,10 +27,10 @@ const (
 	recordsAt         = 57
 )
 
-// Lengths of a batch's prefixes.
+// Offsets at which parts of the header end.
 const (
 	LengthEnd  = leaderEpochAt // the length field counts the bytes from here
-	MagicEnd   = crcAt         // up to here, all formats have the same layout
+	MagicEnd   = crcAt         // up to here, the batch formats v0, v1 and v2 have the same layout
 	CRCEnd     = attributesAt  // the checksum covers the bytes from here
 	HeaderSize = 61
 )

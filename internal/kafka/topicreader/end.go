@@ -18,7 +18,7 @@ import (
 type Bound int8
 
 const (
-	// HighWatermark is the offset after all acknowledged records. A read up to it waits for open transactions.
+	// HighWatermark is the offset after all acknowledged records, including the records of open transactions.
 	HighWatermark Bound = iota
 	// LastStable is the offset of the first open transaction, if there is one.
 	LastStable
@@ -27,8 +27,8 @@ const (
 // End returns the end offset of partition 0 of a topic as of the call. It does not retry.
 //
 // Asking one broker is not enough: a leader that is cut off from the cluster does not know that it was replaced, and
-// serves an old log. So End asks every live replica. If there is a new leader, it is among these replicas, and it
-// rejects the request for the old leader epoch.
+// serves an old log. So End asks every live replica, and names the leader epoch that it knows. If one of them has
+// become the leader since, it rejects that epoch, and End fails.
 func End(ctx context.Context, client *kgo.Client, topic string, bound Bound) (int64, error) {
 	t, live, err := describe(ctx, client, topic)
 	if err != nil {

@@ -27,11 +27,11 @@ var ErrLost = errors.New("the topic was truncated or recreated")
 
 const (
 	fetchBytes = 8 << 20
-	// longestBreak is the longest pause between two reads. After a longer pause the topic is read from the start,
-	// because compaction may have removed tombstones meanwhile. By default it removes them after a day.
+	// longestBreak is the longest time between two reads after which a Reader can continue. After a longer time it
+	// starts over, because compaction may have removed tombstones that it has not seen.
 	longestBreak = time.Hour
-	// leaderAge is how often the leader is looked up again. The lookups are needed because, on Apache Kafka, a former
-	// leader keeps responding for as long as it is cut off from the cluster.
+	// leaderAge is how often the leader is looked up again. On Apache Kafka, a former leader that is cut off from the
+	// cluster keeps responding, so no error would reveal the change.
 	leaderAge = 5 * time.Second
 )
 
@@ -56,8 +56,8 @@ type News struct {
 	End     int64 // all offsets below it have been read
 }
 
-// Read returns the records that were committed since the last successful call. A stale leader may lack the newest ones,
-// so a caller that needs them all must read until it has reached [End].
+// Read returns the records that were committed since the last successful call. A stale leader may lack the newest ones.
+// To get them all, call the function [End], and then read until News.End has reached its result.
 func (r *Reader) Read(ctx context.Context) (News, error) {
 	news, err := r.read(ctx)
 	if err != nil {

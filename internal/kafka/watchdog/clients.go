@@ -44,8 +44,8 @@ func Clients(log *slog.Logger, opts ...kgo.Opt) Opener {
 	}
 }
 
-// NewClient opens a client whose connections w watches. The watchdog's dialer overrides a dialer in opts, but a dialer
-// in the parameter more overrides the watchdog's. The caller closes the client.
+// NewClient opens a client whose connections w watches. It applies the options in this order, and the last dialer wins:
+// opts, the watchdog's dialer, more. The caller closes the client.
 func (w *Watchdog) NewClient(opts []kgo.Opt, more ...kgo.Opt) (*kgo.Client, error) {
 	watch := []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(w.open), kgo.WithHooks(onClose(w.remove))}
 	client, err := kgo.NewClient(slices.Concat(opts, watch, more)...)

@@ -33,9 +33,9 @@ const (
 	silentTicks   = 2               // consecutive ticks that a broker must be silent before it is probed
 	probeTimeout  = 2 * time.Second // of a probe, and of the request for the cluster's brokers
 
-	// A silent broker that passes its probe is holding a long request, such as a fetch that waits for 5 s. Such a
-	// broker is trusted for the next trustTicks ticks, during which it is probed only after longTicks silent ticks.
-	// Otherwise an idle consumer would cause a new probe connection for each fetch.
+	// A silent broker that passes its probe is holding a long request, such as an idle consumer's fetch. Probing it
+	// during every such fetch would be wasteful. So for the next trustTicks ticks, it may be silent for longTicks ticks
+	// before it is probed.
 	trustTicks, longTicks = 60, 6
 )
 
@@ -116,8 +116,8 @@ func (w *Watchdog) open(ctx context.Context, network, address string) (net.Conn,
 	return nil, DialError(network, address+": the broker does not respond, and the cluster does not list it")
 }
 
-// DialError returns a dial error that franz-go treats as transient: it is temporary and wraps a *net.OpError of "dial",
-// which makes the client look up the coordinator and the controller again.
+// DialError returns a dial error that makes franz-go look up the coordinator and the controller again, and retry. For
+// that, the error must be temporary and wrap a *net.OpError whose Op is "dial".
 func DialError(network, text string) error {
 	return &dialError{text: text, op: net.OpError{Op: "dial", Net: network, Err: errUnreachable}}
 }
@@ -141,7 +141,7 @@ func (e *endpoint) done(err error) {
 	}
 }
 
-// tick reports whether clients have been waiting for the broker, or failing on it, for long enough to probe it.
+// tick reports whether to probe the broker: it has been silent for too long while clients were waiting or failing.
 func (e *endpoint) tick() bool {
 	heard := e.heard.Swap(false)
 	if heard {

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/socket"
 )
 
-// Fetch responses in this size range bypass the franz-go client's buffers. Longer responses go to the client, which
-// applies its own size limit.
+// A fetch response in this size range is read directly into the caller's buffer. The franz-go client reads all other
+// responses itself, and applies its own size limit.
 const minResponse, maxResponse = 32 << 10, 16 << 20
 
 // Offsets in a request frame, which begins with its length.
@@ -31,15 +31,14 @@ type conn struct {
 
 	in    *bufio.Reader
 	left  int64  // remaining bytes of the current frame, which are passed through to the client
-	empty []byte // the unread rest of an empty response for the client
+	empty []byte // unread bytes of the empty response that the client gets in place of a response read directly
 }
 
 func newConn(c net.Conn, pending *sync.Map) *conn {
 	return &conn{Conn: c, pending: pending, in: bufio.NewReader(c)}
 }
 
-// errGivenUp is returned for a ticket whose request the caller has already given up. The client then closes the
-// connection, as it does when a context ends during a write.
+// errGivenUp is returned by Write if the ticket's request was canceled. The client then closes the connection.
 var errGivenUp = errors.New("the request was canceled")
 
 // Write expects one whole request per call, which is how the client writes them.
@@ -96,7 +95,7 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) nextFrame() error {
 	head, err := c.in.Peek(8) // the length and the correlation id
 	if err != nil {
-		if c.left = int64(len(head)); c.left > 0 { // pass a partial header on: the client may recognize a wrong protocol
+		if c.left = int64(len(head)); c.left > 0 { // the client may detect a wrong protocol from the partial header
 			return nil
 		}
 		return err

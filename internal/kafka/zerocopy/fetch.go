@@ -14,10 +14,10 @@ import (
 // A Response is a broker's response to a fetch, with the buffer that holds its batches.
 type Response struct {
 	*kmsg.FetchResponse
-	memory *[]byte // the frame after its correlation id; nil if the client has read the response itself
+	memory *[]byte // the encoded response; nil if it was read into franz-go's own buffer
 }
 
-// Fetch sends a request to a broker, without retries. Topics are identified by name unless all have an id.
+// Fetch sends a request to a broker, without retries. Topics are sent by id if all have one, and otherwise by name.
 func (w *Transport) Fetch(ctx context.Context, to *kgo.Broker, req *kmsg.FetchRequest) (*Response, error) {
 	f := &fetch{versionedFetch: versionedFetch{req}, ticket: ticket(w.tickets.Add(1))}
 	resp, err := w.send(ctx, to, f.ticket, f)

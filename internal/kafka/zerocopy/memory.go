@@ -10,9 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// spares holds weak pointers to the buffers of released fetch responses, the newest last. It is not a sync.Pool,
-// because pooled buffers count as live heap, and the garbage collector lets the heap grow to a multiple of its live
-// size.
+// spares holds weak pointers to the buffers of released fetch responses, the newest last. Buffers in a sync.Pool would
+// count as live heap, so the garbage collector would let the heap grow by a multiple of their size.
 var spares struct {
 	sync.Mutex
 	all []weak.Pointer[[]byte]

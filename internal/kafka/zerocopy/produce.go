@@ -19,8 +19,9 @@ const (
 	minUncopied = 4 << 10
 )
 
-// Produce sends a request to a broker, without retries. Its acks must not be 0. Topics are identified by name unless
-// all have an id, and no tagged field is sent. After an error the connection may still be reading the batches' memory.
+// Produce sends a request to a broker, without retries. The request's Acks must not be 0. Topics are sent by id if all
+// of them have one, and otherwise by name. Tagged fields are not sent. After an error, the connection may still be
+// reading the batches, so their memory must not be reused.
 func (w *Transport) Produce(ctx context.Context, to *kgo.Broker, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	p := &produce{versionedProduce{req}, ticket(w.tickets.Add(1))}
 	resp, err := w.send(ctx, to, p.ticket, p)

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// From version 13 on, Fetch and Produce identify topics by their ids alone. A broker may offer these versions although
-// its topics have no ids: Kafka 3 does, with an old inter.broker.protocol.version.
+// From version 13 on, Fetch and Produce identify topics only by id. But a broker may offer these versions although its
+// topics have no ids, as Kafka 3 does with an old inter.broker.protocol.version. This file then picks an older version.
 
 // LastWithNames is the last version of Fetch and Produce that has topic names. A caller can cap a fetch at this version
 // by setting the request's Version to it.
@@ -19,7 +19,7 @@ const LastWithNames = 12
 // A Send is a method of the client that sends a request, such as Request of a broker.
 type Send func(context.Context, kmsg.Request) (kmsg.Response, error)
 
-// FetchBy sends a fetch through the client's own buffers. Topics are identified by name unless all have an id.
+// FetchBy sends an ordinary fetch, which uses franz-go's buffers. Topics are sent by id only if all of them have one.
 func FetchBy(ctx context.Context, send Send, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	resp, err := send(ctx, versionedFetch{req})
 	fetched, _ := resp.(*kmsg.FetchResponse)
@@ -42,7 +42,7 @@ func (f versionedFetch) MaxVersion() int16 {
 	return f.FetchRequest.MaxVersion()
 }
 
-// Timeout and SetTimeout implement [kmsg.TimeoutRequest], so that the client allows for the broker's wait.
+// Timeout and SetTimeout implement [kmsg.TimeoutRequest], so that the client adds MaxWaitMillis to its timeout.
 func (f versionedFetch) Timeout() int32 { return f.MaxWaitMillis }
 
 func (f versionedFetch) SetTimeout(ms int32) { f.MaxWaitMillis = ms }

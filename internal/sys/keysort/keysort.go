@@ -109,8 +109,7 @@ func LastOfEach(items []Item, key func(index uint32) []byte) []Item {
 	return last
 }
 
-// commonPrefix returns the length of the prefix that all keys share. In stores whose rows expire, that prefix is the
-// time segment with which each key begins.
+// commonPrefix returns the length of the prefix that all keys share.
 func commonPrefix(items []Item, key func(index uint32) []byte) int {
 	if len(items) == 0 {
 		return 0
@@ -169,7 +168,7 @@ func Head(key []byte) uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// HeadAt is Head of key[from:]. It needs no copy if the whole key has at least eight bytes.
+// HeadAt returns Head(key[from:]). It is faster than that call if the whole key has at least eight bytes.
 func HeadAt(key []byte, from int) uint64 {
 	if len(key) < 8 {
 		return Head(key[from:])

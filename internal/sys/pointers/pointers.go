@@ -9,11 +9,11 @@ import (
 	"unsafe"
 )
 
-// Offsets lists the byte offsets of pointers within a type. It covers all pointers that might refer to a decoder's
-// input buffer after a value is decoded.
+// Offsets lists the byte offsets of the pointers within a type. It serves to find out whether a decoded value still
+// refers to the decoder's input buffer.
 type Offsets []uintptr
 
-// Of returns the pointer offsets of t. ok is false if further pointers can be reached through them, as in a map.
+// Of returns the offsets of the pointers in t. ok is false if the list can't be complete, as for a map or a []string.
 func Of(t reflect.Type) (all Offsets, ok bool) {
 	ok = all.add(t, 0)
 	return all, ok

@@ -29,8 +29,8 @@ func (f osFile) BeginSync(offset int64) {
 	_ = control(f.File, func(fd int) error { return unix.SyncFileRange(fd, offset, 0, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
-// Reserve preallocates space. It acts only on ext4, which otherwise does its accounting for each block as the block is
-// written. XFS preallocates by itself, and Btrfs would not compress data written to reserved blocks.
+// Reserve preallocates space, but only on ext4, where that saves accounting work for each written block. XFS
+// preallocates by itself, and Btrfs would not compress data written to reserved blocks.
 func (f osFile) Reserve(offset, n int64) {
 	_ = control(f.File, func(fd int) error {
 		var system unix.Statfs_t

@@ -26,10 +26,10 @@ func (m *CrashMem) OnEffect(fn func(n int)) { m.hook = fn }
 
 // Crash returns a disk as it might be found after a crash at this moment. m is not affected.
 //
-// Synced changes survive. Each unsynced write is independently kept, dropped, or torn at a byte or at sectors of 512
-// bytes. A file may have its new length but not its data, which then reads as zeros. Each creation, rename and removal
-// in a directory that was not synced is independently kept or lost. Only rng decides, so the same state and seed give
-// the same disk.
+// Synced changes survive. Each unsynced write is independently kept, dropped, cut short, or kept only in some of its
+// 512-byte sectors. A file may have its new length but not its data, which then reads as zeros. Each creation, rename
+// and removal in a directory that was not synced is independently kept or lost. Only rng decides, so the same state and
+// seed give the same disk.
 func (m *CrashMem) Crash(rng *rand.Rand) *CrashMem {
 	c := &crash{rng: rng, nodes: map[*node]*node{}, dirs: map[*node]map[string]*node{}}
 	switch rng.IntN(6) {

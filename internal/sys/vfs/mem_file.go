@@ -128,8 +128,8 @@ func (f *memFile) Close() error {
 	return nil
 }
 
-// An edit is a change of a file that is not durable yet. It holds the data needed to undo it. The bytes that it wrote
-// are read back from the file when they are needed.
+// An edit is a change of a file that is not durable yet. It holds only the data needed to undo it. The new bytes are in
+// the file itself.
 type edit struct {
 	truncate bool
 	off, n   int64  // the range written; a truncation has the new size in off, and n is 0
@@ -174,8 +174,8 @@ func (n *node) sync() {
 	n.edits = []*edit{{reset: true, lost: true, old: durable.bytes(0, durable.size)}}
 }
 
-// replay copies the file's content and rolls the copy back to the durable state. It then calls the function apply with
-// the copy and each edit that is not lost, oldest first, and returns the copy.
+// replay returns a copy of the file's content, rebuilt from the durable state. For each edit that is not lost, oldest
+// first, it calls the function apply, which decides how much of the edit the copy gets.
 func (n *node) replay(apply func(c *content, e *edit, wrote []byte)) *content {
 	c := new(n.content.clone())
 	wrote := make([][]byte, len(n.edits))

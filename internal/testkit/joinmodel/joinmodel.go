@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A Model implements a stream-stream join with slices and loops. It imitates the behaviour of Kafka Streams, as
-// documented with the test vectors that were recorded from it.
+// A Model implements a stream-stream join with slices and loops. It imitates Kafka Streams, whose behaviour the
+// recorded test vectors show.
 type Model struct {
 	within windowspec.Join
 	kind   string
@@ -61,14 +61,13 @@ func (m *Model) Process(left int, key, value *string, at int64) {
 
 // Advance moves the join's stream time without a record, and emits the unmatched records whose windows have closed.
 func (m *Model) Advance(to int64) {
-	oldest := m.oldest // only a scan triggered by a record updates oldest
+	oldest := m.oldest // restored below, because only records may change it
 	m.time = max(m.time, to)
 	m.due()
 	m.oldest = oldest
 }
 
-// ProcessAt is like Process, but advances the join's stream time to the value of now, and not to the record's
-// timestamp.
+// ProcessAt is like Process, but its first argument sets the join's stream time, in place of the record's timestamp.
 func (m *Model) ProcessAt(now int64, left int, key, value *string, at int64) {
 	before, after := m.within.BeforeMs(), m.within.AfterMs()
 	if left == 0 {

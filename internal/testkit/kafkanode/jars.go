@@ -14,9 +14,9 @@ import (
 // Version is the version of Apache Kafka. It must match test/conformance/pom.xml.
 const Version = "4.4.0"
 
-// Classpath returns the class path of Apache Kafka, Kafka Streams and their tools: the jars that
-// test/conformance/pom.xml names, which Maven copies into the cache directory once per machine. If a required program
-// is missing, the error says what to install. The working directory must be inside the module.
+// Classpath returns the class path of Apache Kafka, Kafka Streams and their tools. Maven downloads the jars once per
+// machine, as listed in test/conformance/pom.xml. If a required program is missing, the error says what to install. The
+// working directory must be inside the module.
 func Classpath() (string, error) {
 	for _, p := range []struct{ program, hint string }{
 		{"java", "install a JDK 25 or newer"},
@@ -39,8 +39,8 @@ var jars = sync.OnceValues(func() (string, error) {
 	return Jars("kafka-"+Version, "Apache Kafka "+Version+" (150 MB)", "test", "conformance", "pom.xml")
 })
 
-// Jars returns the directory of the jars that a pom names, which Maven copies into the cache directory once per
-// machine. path is the pom's path from the module root. The working directory must be inside the module.
+// Jars returns a cache directory with the dependencies of a pom.xml, which Maven downloads once per machine. path leads
+// from the module root to that file. The working directory must be inside the module.
 func Jars(name, what string, path ...string) (string, error) { return jarsWith(name, what, path) }
 
 // jarsWith is like Jars, with additional arguments for Maven.
@@ -66,8 +66,8 @@ func jarsWith(name, what string, path []string, args ...string) (string, error) 
 	})
 }
 
-// Cached returns the named subdirectory of the cache directory. If it does not exist, build fills a new one, which is
-// kept only if build succeeds. Other processes that need it wait meanwhile.
+// Cached returns the named subdirectory of the cache directory. If it does not exist, the function build fills a new
+// one, which is kept only on success. Other processes that need the directory wait meanwhile.
 func Cached(name string, build func(dir string) error) (string, error) {
 	cache, err := CacheRoot()
 	if err != nil {

@@ -163,7 +163,7 @@ func configure(nodes []*Node) error {
 	return nil
 }
 
-// writeProperties writes server.properties. Internal topics have three replicas, two of them in sync, if there are enough voters.
+// writeProperties writes server.properties. Internal topics get up to 3 replicas, and a min ISR of up to 2.
 func (n *Node) writeProperties(names, voters []string) error {
 	var listeners, protocols []string
 	for _, name := range names {
@@ -328,10 +328,9 @@ func (n *Node) Restart() error {
 	return nil
 }
 
-// Fence runs only the controller of a killed node, until the controller has fenced the node's broker and revoked its
-// partitions. Without this step, the broker would still lead those partitions after Restart, until its old session
-// expires. The broker's transaction coordinator would then skip the markers that it has not yet written (KAFKA-20734),
-// and committed transactions would hang forever.
+// Fence starts a killed node as a controller only, and waits until the controller has fenced the node's broker. Call it
+// before Restart. Otherwise the restarted broker still leads its partitions until its old session expires. It then
+// skips the transaction markers that it has yet to write (KAFKA-20734), and committed transactions hang forever.
 func (n *Node) Fence() error {
 	listener := "CONTROLLER://" + n.controller
 	err := n.run("handleBrokerFenced", "process.roles=controller", "listeners="+listener, "advertised.listeners="+listener,

@@ -71,7 +71,7 @@ func runOlder(jars, class, until, dataKey string, props ...string) (*Node, error
 		}
 	}
 	if err := n.run(until); err != nil {
-		defer n.Kill() // deferred, because Kill removes the log
+		defer n.Kill() // deferred, because Kill removes the log that Tail reads
 		return nil, fmt.Errorf("start %s: %w\n%s", class, err, n.Tail())
 	}
 	return n, nil

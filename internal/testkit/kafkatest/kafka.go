@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package kafkatest runs a real Apache Kafka for tests, as one KRaft node on the loopback interface. It also runs
-// Kafka's command-line tools against any broker. Maven downloads the jars that test/conformance/pom.xml names into the
-// cache directory once.
+// Kafka's command-line tools against any broker. Maven downloads the jars once, as listed in test/conformance/pom.xml.
 //
 // If Java or Maven is missing, the test is skipped with a message that says what to install; under CI=true it fails.
 // Tests that use this package belong to the integration tier or the long tier.

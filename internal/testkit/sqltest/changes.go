@@ -23,8 +23,8 @@ type Source struct {
 	now              int64
 }
 
-// Columns declares the columns of the following events. Each is "name type" or "name type native"; a leading * marks a
-// key column.
+// Columns declares the columns of the following events. Each argument has a name, a type, and optionally the source
+// database's own name for that type, separated by spaces. A leading * marks a key column.
 func (s *Source) Columns(columns ...string) *Source {
 	s.columns = nil
 	for _, text := range columns {
@@ -217,8 +217,8 @@ func (s *Scene) history(partitions, events int) (logs [][]string, columns string
 	return logs, "id|" + v, slices.Collect(maps.Values(model))
 }
 
-// addSnapshot appends to logs a snapshot of the table whose rows differ from those in model. Sometimes it first appends
-// a snapshot that is interrupted.
+// addSnapshot appends the events of a table snapshot to logs, with rows that differ from the rows in model. Sometimes
+// an interrupted snapshot comes first.
 func addSnapshot(random *rand.Rand, src *Source, logs [][]string, model map[int]string, read func(id int) (event, row string)) {
 	everywhere := func(event string) {
 		for p := range logs {

@@ -17,14 +17,13 @@ const (
 	bad    = `{"n":-1}`
 )
 
-// partitionRow returns a query that evaluates an SQL expression on the row of partition 0, in the table where the sink
-// stores its offsets.
+// partitionRow returns a query that selects an SQL expression from partition 0's row in the sink's offsets table.
 func partitionRow(s *Scene, expression string) string {
 	return "SELECT " + expression + " FROM millrace_offsets WHERE part = 0 AND connector = '" + s.Name + "'"
 }
 
-// OneTransaction sends 100 records, of which the sink must reject every tenth. It expects the other 90 to be committed
-// in one transaction. The table must be new and accept {"n":1}.
+// OneTransaction sends 100 records, and expects the sink to reject 10 of them and commit the other 90 in one
+// transaction. refused holds the records to reject. The table must be new and accept {"n":1}.
 func OneTransaction(s *Scene, refused ...string) {
 	s.Helper()
 	s.Put(good)

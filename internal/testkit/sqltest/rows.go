@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// Rows returns the test cases for records that are plain rows, not change events, and for stored offsets. Even the
-// sink's generic SQL dialect passes them.
+// Rows returns the test cases for stored offsets and for records that are plain rows, not change events. Every SQL
+// dialect of the sink must pass them.
 func Rows() []Case {
 	return []Case{
 		{"a table is created and grows columns", func(s *Scene) {
@@ -96,7 +96,7 @@ func Rows() []Case {
 	}
 }
 
-// resumesAt expects a new task to resume partition 0 at the offset want; -1 means no stored offset.
+// resumesAt expects a new task to resume partition 0 at the given offset. -1 means that no offset is stored.
 func (s *Scene) resumesAt(want int64) {
 	s.Helper()
 	got, ok := s.Open(0).Offsets[s.partition(0)]

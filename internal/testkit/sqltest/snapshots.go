@@ -153,7 +153,7 @@ func rejectedRows(s *Scene) {
 }
 
 func otherShapes(s *Scene) {
-	const third = "0.333333333333333333" // SQLite keeps such a number exactly only in an extra __digits column
+	const third = "0.333333333333333333" // SQLite needs an extra __digits column to keep this number exact
 	src, even, odd := new(Source).Columns("*id int", "v int"), s.Open(0), s.Open(1)
 	s.Send(even, 0, src.Create(`{"id":0,"v":0}`))
 	s.Send(odd, 1, src.Create(`{"id":1,"v":1}`))

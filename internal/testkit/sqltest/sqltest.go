@@ -91,8 +91,7 @@ func (s *Scene) Open(partitions ...int32) *Writer {
 	return w
 }
 
-// records builds the next records of a partition from texts. Each text has the form "value" or "key => value". The form
-// "key =>" is a tombstone.
+// records builds the next records of a partition from texts: "value", "key => value", or the tombstone "key =>".
 func (s *Scene) records(p connect.Partition, texts ...string) (records []connect.Record) {
 	for _, text := range texts {
 		r := connect.Record{Topic: p.Topic, Partition: p.Number, Offset: s.next[p], Value: []byte(text), Timestamp: 1}
@@ -129,7 +128,7 @@ func (s *Scene) Put(texts ...string) {
 	s.Send(s.first, 0, texts...)
 }
 
-// Fails sends records to partition 0 and expects the task to fail with an error that contains the text want.
+// Fails sends records to partition 0, and expects the task to fail. want is a substring of the expected error.
 func (s *Scene) Fails(w *Writer, want string, texts ...string) {
 	s.Helper()
 	s.failsAt(w, 0, want, texts...)
@@ -180,7 +179,7 @@ func (target Target) Query(query string) (rows, columns []string, err error) {
 	return rows, columns, cmp.Or(err, found.Err())
 }
 
-// Gives expects a query to return the rows want, in any order. It returns the column names.
+// Gives runs a query and expects the given rows, in any order. It returns the column names.
 func (s *Scene) Gives(query string, want ...string) (columns []string) {
 	s.Helper()
 	got, columns, err := s.Query(strings.ReplaceAll(query, "@", `"`+s.Name+`"`))

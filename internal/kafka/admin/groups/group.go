@@ -43,8 +43,8 @@ type TopicPartition struct {
 	Partition int32  `json:"partition"`
 }
 
-// Describe describes the named groups. It calls the function failed for each group that could not be described, and
-// passes the broker's error message as text.
+// Describe describes the named groups. For each group that it cannot describe, it calls the callback with the error and
+// the broker's error message.
 func Describe(ctx context.Context, cl *kgo.Client, failed func(group string, err error, text string), names ...string) ([]Group, error) {
 	adm := kadm.NewClient(cl)
 	classic, err := adm.DescribeGroups(ctx, names...)

@@ -60,7 +60,7 @@ func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error
 			p.Committed, p.Metadata = o.At, o.Metadata
 		}
 		if o, ok := shared.Lookup(tp.Topic, tp.Partition); ok && o.Err == nil {
-			p.Lag = o.Lag // a share group may have finished records after its start offset, so use the broker's lag
+			p.Lag = o.Lag // the broker's figure, because a share group finishes records out of order
 		} else if p.Start >= 0 && p.End >= 0 {
 			p.Lag = max(p.End-max(p.Committed, p.Start), 0)
 		}

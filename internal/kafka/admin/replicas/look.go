@@ -71,8 +71,9 @@ func describeCluster(ctx context.Context, from kmsg.Requestor) (*kmsg.DescribeCl
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// readPartitions lists the reassignments both before and after it reads the metadata. Otherwise the old and new
-// replicas of a reassignment that begins or ends between two requests would look like a higher replication factor.
+// readPartitions reads the partitions and their reassignments. It lists the reassignments before and after the metadata
+// request, so that it misses none that begins or ends meanwhile. The extra replicas of a missed reassignment would look
+// like a higher replication factor.
 func (s *State) readPartitions(ctx context.Context, from kmsg.Requestor) error {
 	before, err := s.listMoves(ctx, from)
 	if err != nil {
@@ -123,7 +124,7 @@ func (s *State) listMoves(ctx context.Context, from kmsg.Requestor) ([]kmsg.List
 	return nil, err
 }
 
-// drainingTag is the tagged field with which the bundled broker marks a draining broker.
+// drainingTag is the tagged field with which Millrace's broker reports that it is stopping or has a failing disk.
 const drainingTag = 1000
 
 // setBrokers builds s.Brokers, and counts the leaders and replicas of each. Kafka before 4.0 does not list fenced

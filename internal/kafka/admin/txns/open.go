@@ -109,7 +109,7 @@ func (o *Open) same(b *Open) bool {
 	return o.Topic == b.Topic && o.Partition == b.Partition && o.Offset == b.Offset && o.ProducerID == b.ProducerID
 }
 
-// addOwners sets the TransactionalID of each open transaction that a coordinator knows of, including its partition.
+// addOwners sets the TransactionalID of each open transaction, if a coordinator lists its producer and its partition.
 func addOwners(ctx context.Context, adm *kadm.Client, open []Open) error {
 	ids := make([]int64, len(open))
 	for i := range open {
