@@ -26,8 +26,8 @@ type Record struct {
 	OriginalTopic string
 	// Rejected marks a placeholder for a record that a converter or transform rejected. See [RejectionWatcher].
 	Rejected bool
-	// Event is the original change event, if a transform has replaced the event with its row and turns deletions into
-	// tombstones. A later filter needs Event to delete a row that no longer matches. Event is not written anywhere.
+	// Event is the original change event, if a transform has replaced events with their rows and deletions with
+	// tombstones. With it, a later filter can delete a row that no longer matches. Event is not written anywhere.
 	Event []byte
 	// OriginalValue is the value before the first transform or converter. It is set only while the transforms and
 	// converters run.

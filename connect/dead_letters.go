@@ -27,8 +27,8 @@ type deadLetters struct {
 	logged   time.Time
 }
 
-// reject handles a bad record, which failed in the stage that the parameter at names. It returns nil if the task may
-// skip the record. In that case the dead letter, if any, has been appended to the producer but is not yet acknowledged.
+// reject handles a bad record. The string at names the stage in which the record failed. A nil result means that the
+// task may skip the record. Its dead letter, if any, is then in the producer but not yet acknowledged.
 func (d *deadLetters) reject(ctx context.Context, r Record, at string, cause error) error {
 	s, class := d.c.settings, d.c.Plugin.Class()
 	if failed, ok := errors.AsType[*stageError](cause); ok {

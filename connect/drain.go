@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Drain waits until all sources have read all their input, and then until all sinks have flushed the records that were
-// in their topics when the sources finished. If a task fails, Drain returns the task's error, although the worker
-// retries the task.
+// Drain waits until all sources have read all their input. It then waits until all sinks have flushed the records that
+// are in their topics at that moment. If a task fails, Drain returns the task's error at once. The worker still retries
+// the task.
 func (w *Worker) Drain(ctx context.Context) error {
 	if err := w.await(ctx, func(all []Status) (bool, error) {
 		return !slices.ContainsFunc(all, func(s Status) bool {
@@ -94,8 +94,8 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 	})
 }
 
-// settled waits for the open transactions in the partitions to end, and returns the end offsets as of the call. It
-// retries on unknown topics, because a broker may not know a new topic yet.
+// settled returns the end offsets that the partitions have when it is called, after waiting for their open transactions
+// to end. It retries if a topic is unknown, because a broker may not know a new topic yet.
 func (w *Worker) settled(ctx context.Context, parts []kafkaio.Partition) (map[kafkaio.Partition]kafkaio.Position, error) {
 	for try := 1; ; try++ {
 		ends, err := w.cluster.Settled(ctx, parts, nil)

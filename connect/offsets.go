@@ -126,7 +126,7 @@ func (w *Worker) alterSink(ctx context.Context, d *definition, changes map[Parti
 	if err := guarded(func() error { return w.moveInTarget(ctx, c, changes) }); err != nil {
 		return options.Hide(fmt.Errorf("change the offsets in the sink's target: %w", err), c.secrets)
 	}
-	// Forget the records by which the sink detects a recreated topic: the new offsets refer to the current topics.
+	// The new offsets refer to the current topics, so forget the fingerprints that would report a recreated topic.
 	if err := w.forgetWitnesses(ctx, d.name, slices.Collect(maps.Keys(changes))); err != nil {
 		return err
 	}

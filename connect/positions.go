@@ -80,7 +80,7 @@ func (w *Worker) fence(ctx context.Context, connector string, from, to int) erro
 	return nil
 }
 
-// abort aborts the open transaction, which would otherwise block consumers until it times out. If the error failed says
+// abort aborts the open transaction, which would otherwise block consumers until it times out. If the given error shows
 // that the task was fenced, abort only closes the producer, because another run owns the transactional id.
 func (p *positionWriter) abort(ctx context.Context, failed error) {
 	p.producer.Close()

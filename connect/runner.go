@@ -23,8 +23,8 @@ import (
 
 const (
 	firstRetryDelay = 100 * time.Millisecond
-	// recovery is how long a restarted task must run before its status changes from failed to running. A commit of
-	// records changes the status earlier.
+	// recovery is how long a restarted task must run before its status changes from failed to running. If the task
+	// commits records before then, its status changes at once.
 	recovery = 5 * time.Second
 	// maxTraceBytes limits the length of the error text in a status.
 	maxTraceBytes = 16 << 10
@@ -102,7 +102,7 @@ func (r *runner) attempt() (longest time.Duration, err error) {
 	if c.Tasks != r.def.tasks {
 		return time.Minute, fmt.Errorf("the connector now wants %d tasks in place of %d: restart its workers", c.Tasks, r.def.tasks)
 	}
-	// The context hard stays alive for a while after a stop request, so that the last commit can finish.
+	// This context outlives a stop request for a while, so that the last commit can finish.
 	hard, cancel := context.WithCancel(context.WithoutCancel(r.ctx))
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -20,9 +20,8 @@ import (
 )
 
 // inTarget is a mark in the metadata of the group's committed offsets. It says that the sink's target system also
-// stores an offset for the partition. So if a marked partition has no offset in the target, the target has lost data.
-// An unmarked partition may never have had an offset in the target: perhaps all its records were filtered, or a user or
-// Kafka Connect committed the group's offset.
+// stores an offset for the partition. If that offset is missing later, the target has lost data. Without the mark, a
+// missing offset proves nothing: perhaps all records were filtered, or someone else committed the group's offset.
 const inTarget = "millrace:in-target"
 
 // stamped is the prefix of offset metadata that holds the stamp of a [Stamper].
@@ -64,8 +63,8 @@ func (s *sinkTask) resume(_ context.Context, offsets map[string]map[int32]kgo.Of
 			if !moved {
 				next = committed[p]
 			}
-			// The group's offset is ahead of the target's if the last records read were transaction markers or were
-			// filtered. Their deletion is not a gap, so check from the larger offset.
+			// The group's offset can be ahead of the target's, because transaction markers and filtered records never
+			// reach the target. It does no harm if the broker deletes those, so check from the larger offset.
 			if err := s.guardFrom(p, max(next, committed[p]), starts[p]); err != nil {
 				return err
 			}
@@ -163,8 +162,8 @@ func (s *sinkTask) logStarts(of []Partition) (map[Partition]int64, error) {
 	return starts, err
 }
 
-// guardFrom makes s.guard check a partition for gaps, starting at the offset next. That offset is negative if the sink
-// has none. The parameter start is the partition's log start offset.
+// guardFrom makes s.guard check a partition for gaps. The parameter next is the sink's offset, or negative if the sink
+// has none, and start is the partition's log start offset.
 func (s *sinkTask) guardFrom(p Partition, next, start int64) error {
 	if next < 0 && s.c.sink.Reset == "latest" {
 		s.guard.Forget(p.Topic, p.Number)

@@ -28,11 +28,11 @@ import (
 // long.
 const idleTime = 200 * time.Millisecond
 
-// gatherTime is the minimum time between writes of a sink that has caught up. A tenth of the flush interval is used if
-// that is shorter. Without this pause, a steady flow would cost a fetch and a write for every few records.
+// gatherTime is the minimum time between writes of a sink that has caught up, unless a tenth of the flush interval is
+// shorter. Without this pause, a steady flow would cost a fetch and a write for every few records.
 const gatherTime = 10 * time.Millisecond
 
-// firstWrite is the maximum number of records in the first write of an attempt.
+// firstWrite is the maximum number of records in a task's first write, before the target's speed is known.
 const firstWrite = 250
 
 // A sinkTask is one attempt of a sink task, which lasts until the task stops or fails. It consumes the topics as a
@@ -374,7 +374,7 @@ func (s *sinkTask) commit(offsets map[string]map[int32]kgo.EpochOffset) (failed 
 	return failed
 }
 
-// assigned notes that the task has received an empty assignment. For any other assignment, [sinkTask.resume] does so.
+// assigned sets s.placed if the assignment is empty. For any other assignment, [sinkTask.resume] sets it.
 func (s *sinkTask) assigned(_ context.Context, _ *kgo.Client, gained map[string][]int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

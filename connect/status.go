@@ -40,8 +40,8 @@ type TaskStatus struct {
 	Restarts  int64  `json:"restarts"`           // restarts after failures, on this worker
 	RetryAt   int64  `json:"retry_at,omitempty"` // when a failed task is retried, in ms since the Unix epoch
 	Finished  bool   `json:"finished,omitempty"` // the source is exhausted
-	// Resumed reports that a sink task has been assigned its partitions, and that the offsets of its consumer group are
-	// not ahead of the data in the target system.
+	// Resumed reports that a sink task has been assigned its partitions and knows where to continue. From then on, the
+	// offsets of its consumer group do not count records that the target system lacks.
 	Resumed bool `json:"resumed,omitempty"`
 	// Records and Rejected count the records that the task has copied and rejected on its current worker. For a task on
 	// another worker, the counts date from the task's last change of State.

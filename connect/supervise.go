@@ -22,8 +22,8 @@ func (w *Worker) setShare(share group.Share) {
 // claim returns the worker's input to the next rebalance: the tasks that should run according to its configs (Offers),
 // and the tasks that it is assigned or still runs (Holds).
 //
-// claim also removes from the worker's share any task that should not run, such as a paused one. Otherwise, if a user
-// resumed that task before the rebalance ended, the worker would start it only for the rebalance to stop it again.
+// claim also removes from the worker's share any task that should not run, such as a paused one. If the task stayed and
+// a user resumed it during the rebalance, it would start and then be stopped again by the rebalance.
 func (w *Worker) claim() (c group.Claim) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,7 +69,7 @@ func (w *Worker) supervise(ctx context.Context) {
 func (w *Worker) reconcile(ctx context.Context) (fresh []*runner) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	// Read the catalog under the lock, so that no task starts after a status has shown it as paused.
+	// Read the configs under the lock, so that a task cannot start after it was reported as paused.
 	all := w.catalog.all()
 	for task, r := range w.runners {
 		_, mine := slices.BinarySearchFunc(w.share.Tasks, task, group.Task.Compare)

@@ -70,8 +70,8 @@ func (ws *witnesses) resume(ctx context.Context, target Resumer, gained []Partit
 	if replaced, err = ws.refuted(ctx, gained); err != nil || len(replaced) == 0 {
 		return nil, err
 	}
-	// First delete the target's offsets, then set them to 0. With no offset in the target, the sink would use the
-	// group's offsets. Those may refer to the old topic, if a task was running when the topic was recreated.
+	// Delete the target's offsets, and then set them to 0. If they were only deleted, the sink would resume at the
+	// group's offsets, which may still refer to the old topic.
 	for _, offset := range []int64{-1, 0} {
 		offsets := map[Partition]int64{}
 		for _, p := range replaced {

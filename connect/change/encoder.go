@@ -29,7 +29,7 @@ func NewEncoder(out connect.Output) *Encoder {
 	return e
 }
 
-// At sets the origin of the following events. Of the fields of o, it uses only Time, Snapshot and the position in the
+// At sets the origin of the following events. It uses only o.Time, o.Snapshot and the fields for the position in the
 // database's log. An empty Snapshot means "false".
 func (e *Encoder) At(o Origin) {
 	e.origin = o
@@ -46,8 +46,8 @@ func (e *Encoder) Read(t *Table, row *Row) error { return e.send(t, Read, nil, r
 // Create sends a new row.
 func (e *Encoder) Create(t *Table, row *Row) error { return e.send(t, Create, nil, row, row) }
 
-// Update sends a changed row. The row before may be nil if the table has a key and the key is unchanged. If the key has
-// changed, Update sends a deletion and a creation, so the row after should have all columns.
+// Update sends a changed row. The old row (before) may be nil if the table has a key and the key is unchanged. If the
+// key has changed, Update sends a deletion and a creation, so the new row (after) should have all columns.
 func (e *Encoder) Update(t *Table, before, after *Row) error {
 	if !t.KeyChanged(before, after) {
 		return e.send(t, Update, before, after, after)

@@ -61,8 +61,8 @@ func (g *givenSchema) writeEvent(data []byte, event jsondoc.Object, t *table) ([
 	out, read, err := roundTrip()
 	marked := false
 	for _, name := range unchanged {
-		// The placeholder is needed if the schema has filled in the column. It may also be needed after an error, which
-		// can mean that the omitted column has no default.
+		// Set the placeholder if the schema has filled in the column. Set it after an error too, because the error may
+		// mean that the omitted column has no default.
 		if mark := t.row.Of(name).Placeholder; mark != nil && row.Get(name) == nil && (err != nil || read.Get(name) != nil) {
 			row, marked = row.Set(name, mark), true
 		}
@@ -96,8 +96,8 @@ func unchangedColumns(event jsondoc.Object, t *table) (names []string) {
 	return names
 }
 
-// checkUnchanged fails if the schema has filled in a field that may stand for an unchanged column, even under another
-// name. It compares the row that was written (row) with the row that was read back (read).
+// checkUnchanged compares a row as written with the row as read back. It fails if the schema has given a default to an
+// omitted, unchanged column. Any field that appears only on reading may be such a column under a new name.
 func checkUnchanged(row, read jsondoc.Object, unchanged []string) error {
 	for _, name := range unchanged {
 		for _, f := range read {

@@ -54,9 +54,8 @@ type subject struct {
 	key     bool
 
 	given *givenSchema // the latest version, if a user registered it
-	// derived holds the latest derived version, or for keys all derived versions. A key is encoded with the oldest
-	// version that fits, so that it stays in its partition: the schema id is part of the bytes that choose the
-	// partition.
+	// derived holds the derived versions: for values only the latest, and for keys all of them. A key is encoded with
+	// the oldest version that fits, because another schema id would change the key's bytes and so its partition.
 	derived []derivedVersion
 	table   table
 }

@@ -31,9 +31,9 @@ type checkpoint struct {
 	Earlier []checkpoint `json:"earlier,omitempty"`
 }
 
-// An identity holds the three keys (parts) under which a file's checkpoint is stored. Each key contains a hash of the
-// file's first lines, called its beginning. That hash also selects the task that reads the file. A file therefore stays
-// with its task when it is renamed, and no two tasks write the same part.
+// An identity holds the three keys (parts) under which a file's checkpoint is stored. Each key contains the file's
+// beginning, a hash of its first lines. The beginning also selects the task that reads the file, so a renamed file
+// stays with its task, and no two tasks write the same part.
 type identity struct {
 	beginning   uint64
 	byName      connect.Part // finds a file that has grown, or that an editor has rewritten
@@ -61,9 +61,9 @@ type checkpoints struct {
 // as logs that start with the same banner.
 const maxAlike = 4
 
-// mark stores a checkpoint under all three parts of id. The output may commit after any of the three writes. The
-// byInode part is therefore written first, because it finds a renamed file under both its old and its new name. mark
-// makes all three writes even if one fails, because the error may only mean that the task is stopping.
+// mark stores a checkpoint under all three parts of id. Any of the three writes may commit, so the first must suffice
+// alone. That is the byInode part, which finds the file even after a rename. An error does not skip the remaining
+// writes, because it may only mean that the task is stopping.
 func (p *checkpoints) mark(id identity, at checkpoint) error {
 	others, err := p.get(id.byBeginning)
 	if err != nil {
@@ -150,12 +150,12 @@ type decision struct {
 // errLater asks the scan to visit the file again, after all other files.
 var errLater = errors.New("the file's place may be that of another file")
 
-// resume decides where to resume reading a file. A checkpoint fits if the file contains the text that was read up to
-// the checkpoint. The checkpoint must also be the file's own, or come from a file that no longer contains that text, as
-// after a rename. resume picks the furthest such checkpoint. If there is none, the file is new.
+// resume decides where to resume reading a file. It picks the furthest checkpoint that fits, and treats the file as new
+// if none does. To fit, the file must contain the text that was read up to the checkpoint. Another file's checkpoint
+// fits only if that other file no longer has the text, as after a rename.
 //
-// In ambiguous cases the option "replaced.files" decides. But resume first returns errLater, unless last is true, which
-// means that this is the scan's last visit to the file.
+// In ambiguous cases, resume returns errLater. On the scan's final visit to the file (the flag last), the option
+// "replaced.files" decides instead.
 func (w *watch) resume(f *opened, id identity, thorough, last bool) (found decision, _ error) {
 	candidates, err := w.checkpoints.candidates(id)
 	if err != nil {
@@ -279,9 +279,9 @@ func (f *opened) relation(at checkpoint) relation {
 // commonBytes is how much text a rotated file and its successor may have in common, such as a header or a banner.
 const commonBytes = 4 << 10
 
-// stillHas reports whether a checkpoint's file still exists, and still contains the text that was read followed by the
-// bytes in next. A file that ends partway through those bytes also counts, unless it has been replaced or truncated
-// since the checkpoint.
+// stillHas reports whether a checkpoint's file still exists, still contains the text that was read, and continues with
+// the given bytes. If the file ends partway through those bytes, it also counts, unless it has been replaced or
+// truncated since the checkpoint.
 func (w *watch) stillHas(at checkpoint, next []byte) (bool, error) {
 	f, err := w.open(entry{path: at.Path})
 	if errors.Is(err, fs.ErrNotExist) {

@@ -18,8 +18,8 @@ type entry struct {
 	path string
 	stamp
 	// sibling marks a file that does not match the configured path but may be a rotated version of a file that does,
-	// such as app.log.1 next to app.log. The source reads a sibling only to finish a file that it began under the old
-	// name, or if missed is set.
+	// such as app.log.1 next to app.log. The source reads a sibling only if it began the file under its old name, or if
+	// the field missed is set.
 	sibling bool
 	missed  bool // a matching file was rotated to this name since the source last looked
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// A ledger records which records a sink's file contains, so that each is written exactly once. It is stored in the file
-// .NAME.offsets next to the sink's file.
+// A ledger holds the offsets up to which a sink's file has been written, so that each record is written exactly once.
+// It is stored next to the sink's file, as .NAME.offsets.
 type ledger struct {
 	Offsets []written `json:"offsets"`
 	// Appending is set while a task appends, and holds the file's end from before the append. If a task takes the lock

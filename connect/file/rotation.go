@@ -51,8 +51,8 @@ func rotatedName(live, path string) bool {
 	return hasStem && hasExt && serial.MatchString(rest) && (date.MatchString(rest) || formats.Of(formats.Auto, live) == formats.Lines)
 }
 
-// observe returns the current state of a file. The result grown reports whether it is still the file that the
-// observation last describes, either unchanged or appended to.
+// observe returns the current state of a file. The result grown reports whether it is the same file as in the last
+// observation, either unchanged or appended to.
 func (w *watch) observe(e entry, last observation) (now observation, grown bool, _ error) {
 	f, err := w.open(e)
 	if err != nil {
@@ -80,10 +80,10 @@ func (o *opened) tailSum(end int64) uint32 {
 	return crc32.ChecksumIEEE(tail[:n])
 }
 
-// findMissed finds the files that were rotated away from the path of the entry live since the last observation. It
-// looks for them among the siblings, which are the similarly named files in the directory. It sets their missed flag,
-// so that the source reads them although it has no position for them. findMissed returns the new observation, which the
-// caller stores after reading these files. The error gap reports that a rotated file was deleted before it was read.
+// findMissed finds the files that log rotation has split off the live file since the last observation. It looks for
+// them among the siblings, the similarly named files in the directory, and flags them as missed so that the source
+// reads them. It returns the new observation, which the caller stores after reading these files. The error reports that
+// a rotated file was deleted before it was read.
 func (w *watch) findMissed(live entry, siblings []*entry) (_ *observation, gap error) {
 	var last observation
 	known, err := w.out.Position(w.observationPart(live.path), &last)
@@ -121,8 +121,8 @@ func (w *watch) findMissed(live entry, siblings []*entry) (_ *observation, gap e
 	return &now, gap
 }
 
-// copies reports whether the file live begins with the same text as the file e. That happens midway through a rotation,
-// when live has been copied to e but not yet truncated.
+// copies reports whether the two files begin with the same text. That happens midway through a rotation, when the live
+// file has been copied to e but not yet truncated.
 func (w *watch) copies(e, live entry) bool {
 	var heads [2][]byte
 	for i, e := range [...]entry{e, live} {

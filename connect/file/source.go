@@ -83,8 +83,8 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 	}
 }
 
-// With many files, the source polls less often, so that listing the files takes only 1/listShare of its time. The pause
-// between polls grows to at most longestPause.
+// With many files, listing them is slow, so the source polls less often. The pause between polls is listShare times as
+// long as a listing takes, but does not grow beyond longestPause.
 const (
 	listShare    = 50
 	longestPause = 10 * time.Second

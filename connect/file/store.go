@@ -36,8 +36,8 @@ func newStore(disk vfs.FS, root string) (store, error) {
 	if err != nil {
 		return store{}, fmt.Errorf("path: %w", err)
 	}
-	// A killed process may have created the directory without syncing its parent. Errors are ignored: if the sink
-	// cannot open the parent, then the sink did not create the directory.
+	// A killed process may have created the directory without syncing its parent. An error is ignored, because a parent
+	// that the sink cannot open is not one in which it has created the directory.
 	_ = disk.SyncDir(filepath.Dir(root))
 	return store{disk, root}, nil
 }

@@ -26,8 +26,8 @@ type watch struct {
 	reader      *formats.Reader
 	checkpoints *checkpoints
 	seen        map[string]visit // by path
-	rotates     bool             // the path is not a directory, so a rotated file may no longer match the path
-	before      map[string]stamp // the files' stamps when the run began; set only without "follow"
+	rotates     bool             // the source's path is a file or pattern, which a rotated file may not match
+	before      map[string]stamp // sizes and times at the start of the run; set only without "follow"
 }
 
 // A visit is the state of a file when the task last opened it.
@@ -68,8 +68,8 @@ func (w *watch) scan(ctx context.Context, files []entry) error {
 		}
 	}
 	maps.DeleteFunc(w.seen, func(path string, _ visit) bool { _, there := now[path]; return !there })
-	// A file that seems to have been replaced is visited again at the end. That gives the old file, under its rotated
-	// name, the chance to take over the stored position (checkpoint) first.
+	// A file that seems to have been replaced is visited again at the end. If the old file was only renamed by log
+	// rotation, it is thus visited first, and keeps its stored position.
 	for i, first := 0, len(due); i < len(due); i++ {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -99,8 +99,8 @@ func (w *watch) reject(path string, err error) error {
 	return err
 }
 
-// findRotations returns the current state of each changed file that matches the path. It also sets the missed flag of
-// the files that log rotation has created since the last scan.
+// findRotations returns the current state of each changed file that matches the path. It also flags as missed the files
+// that log rotation has created since the last scan, so that they are read.
 func (w *watch) findRotations(files []entry) (map[string]*observation, error) {
 	if !w.rotates {
 		return nil, nil
@@ -164,8 +164,8 @@ func (w *watch) settled(e entry) bool {
 	return w.LastLine > 0 && e.age() >= w.LastLine
 }
 
-// warnLastLine logs how a run without "follow" handled a last line that may be incomplete: the line was either left for
-// the next run (left) or sent (sent).
+// warnLastLine logs, in a run without "follow", that a file's last line may be incomplete. The two flags say whether
+// the line was left for the next run, or was sent.
 func (w *watch) warnLastLine(f *opened, left, sent bool) {
 	switch {
 	case w.Follow:

@@ -14,7 +14,7 @@ type Reading struct {
 	Encoding string `connect:"encoding" doc:"The character set, such as windows-1252. Default: UTF-8, or as given by a byte-order mark."`
 	// Replaced says what to do if a file was replaced by one that may repeat records already sent. Default: "stop".
 	Replaced string `connect:"replaced.files" default:"stop" oneof:"stop,resume,restart" doc:"For a replaced file that may repeat records already sent: stop with an error, resume after the sent text if it is still there, or restart."`
-	// BlankLines sends blank lines too, in the format "lines". Default: false.
+	// BlankLines makes the format "lines" send blank lines instead of skipping them. Default: false.
 	BlankLines bool `connect:"lines.keep.blank" doc:"Send blank lines too, in the format lines."`
 	// Separator is the CSV separator: one character, or "tab". Default: detected from the file.
 	Separator string `connect:"csv.separator" doc:"One character, or tab. Default: the comma, semicolon, tab or bar that fits."`

@@ -179,8 +179,8 @@ func (b *binlog) advance(h *replication.EventHeader) {
 	}
 }
 
-// rotate switches to another log file. The flag logged means that the rotate event is really stored at the end of the
-// old file, as opposed to being made up by the server for this reader.
+// rotate switches to another log file. The flag logged means that the rotate event is stored at the end of the old
+// file. Otherwise the server has generated the event only for this reader.
 func (b *binlog) rotate(to point, logged bool) {
 	if to.File == b.at.File {
 		return
@@ -193,8 +193,8 @@ func (b *binlog) rotate(to point, logged bool) {
 }
 
 // skipTorn continues in the next file after a partial event, which MariaDB was writing when it crashed. The server has
-// rolled the event's transaction back, but has left it in the log. skipTorn returns an empty stand-in for the format
-// description event that begins the new file.
+// rolled that transaction back, but has left it in the log. skipTorn returns an empty format description event, which
+// tells the caller that a new file has begun.
 func (b *binlog) skipTorn(ctx context.Context, cause error) (event, error) {
 	files, err := b.server.logFiles()
 	i := slices.IndexFunc(files, func(end point) bool { return end.File == b.at.File })

@@ -140,9 +140,9 @@ func code(err error) uint16 {
 	return 0
 }
 
-// A socket calls its idle function after waiting this long for data. The source's idle function commits. The short wait
-// applies if records are waiting for that commit. Otherwise the long wait applies, so that writes to tables that are
-// not captured do not each cause a commit.
+// These are the times without data after which a socket calls its idle function, in which the source commits. The short
+// time applies if records are waiting for a commit. Otherwise the commit would only store a newer log position, and the
+// long time keeps such commits rare.
 const (
 	idleAfter       = 25 * time.Millisecond
 	urgentIdleAfter = time.Millisecond

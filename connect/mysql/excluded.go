@@ -5,7 +5,7 @@ package mysql
 import "slices"
 
 // checkColumns returns an error if an entry of "column.include.list" or "column.exclude.list" matches no column. It is
-// called before a table is sent with a new schema, so that an excluded column does not leak after being renamed.
+// called before a table is sent with a new schema, because an excluded column that was renamed would otherwise leak.
 func (c *catalog) checkColumns() error {
 	if c.filter.columns.All() {
 		return nil

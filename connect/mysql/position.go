@@ -15,8 +15,7 @@ import (
 // A position is the place in the binary log up to which everything was sent. It is stored in the connector's offsets.
 type position struct {
 	point
-	// Steps counts what was also sent of the transaction that starts at the point. A step is a rows event or a
-	// statement.
+	// Steps is the number of rows events and statements that were already sent from the next transaction.
 	Steps  int    `json:"steps,omitempty"`
 	Stamp  string `json:"created_by,omitempty"`  // the log file's server id and creation time
 	Server string `json:"server_uuid,omitempty"` // MySQL only
@@ -66,8 +65,8 @@ func (r *reader) start(ctx context.Context) error {
 	return r.begin(ctx)
 }
 
-// begin starts at the end of the log, with new snapshots. Tables known from an earlier run also get a snapshot, so that
-// a truncation is sent for any that have been dropped.
+// begin starts at the end of the log, and schedules snapshots. It includes the tables known from an earlier run, so
+// that a table that has been dropped since gets a truncation event.
 func (r *reader) begin(ctx context.Context) error {
 	end, err := r.server.logEnd()
 	if err != nil {

@@ -110,15 +110,15 @@ func (r *reader) advance(ctx context.Context) error {
 	default:
 		err = r.send(ctx, tx, tx.transaction)
 	}
-	if err != nil || r.at.point == r.binlog.at { // events that the server makes up do not move the position
+	if err != nil || r.at.point == r.binlog.at { // an event generated for this connection has no log position
 		return err
 	}
 	r.at.point, r.at.Steps, r.at.Stamp = r.binlog.at, 0, r.binlog.stamp
 	return r.mark()
 }
 
-// catchUp starts to capture the tables in r.listed that are still unknown when the reader reaches r.listedAt. The log
-// has not shown the creation of these tables, so a change of options or privileges must have made them visible.
+// catchUp starts to capture the tables that existed when this run resumed (r.listed), but whose creation has not
+// appeared in the log up to that point (r.listedAt). A change of options or privileges has made such tables visible.
 func (r *reader) catchUp() error {
 	if r.listed == nil || r.at.before(r.listedAt) {
 		return nil
@@ -155,8 +155,8 @@ func (r *reader) nameIn(s step) name {
 	return r.server.fold(name{string(s.rows.Table.Schema), string(s.rows.Table.Table)})
 }
 
-// send sends the changes of tx, except those that were sent before a restart. The parameter commit is the transaction
-// that makes the changes take effect: tx itself, or the XA COMMIT if tx was prepared.
+// send sends the changes of tx, except those that were sent before a restart. The last parameter is the transaction
+// that commits the changes: normally tx itself, but the later XA COMMIT for a prepared XA transaction.
 func (r *reader) send(ctx context.Context, tx bufferedTx, commit *transaction) error {
 	if tx.bytes == 0 {
 		return nil

@@ -72,7 +72,7 @@ func (r *reader) concerns(t *table) bool { return t.State != due && !r.at.before
 
 func (r *reader) sendRows(t *table, s step) error {
 	e := s.rows
-	// Drop the bitmap, from which the library would build a map for each row. The table's fields know their signedness.
+	// Without the bitmap, the library builds no map of signedness for each row. The table's fields know it anyway.
 	e.Table.SignednessBitmap = nil
 	if err := e.DecodeData(0, s.data); err != nil {
 		return fmt.Errorf("%.120s", err.Error()) // cut the text short: the rest is the event's data

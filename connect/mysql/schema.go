@@ -117,9 +117,9 @@ func (r *reader) accept(t *table, d definition) error {
 }
 
 // resolve finds the definition that a table had at the time of the current transaction. It uses the server's present
-// definition if the rest of the log does not change it. Otherwise it uses the definition in m, the table map event that
-// precedes the table's rows. If neither works, resolve schedules a snapshot. If m is nil, resolve may leave the table
-// unresolved until its next rows.
+// definition, unless a later statement in the log changes the table. In that case it uses m, the log event that
+// describes the columns of the following rows. If m lacks the column names, resolve schedules a snapshot. If m is nil,
+// resolve may leave the table unresolved until its next rows.
 func (r *reader) resolve(ctx context.Context, t *table, m *replication.TableMapEvent) error {
 	if err := r.out.Commit(); err != nil { // commit first, because searching the rest of the log may take long
 		return err
@@ -178,8 +178,8 @@ type lookahead struct {
 	last   map[name]point // by table or database, the end of the last statement that changed its definition
 }
 
-// changes reports whether a statement between the log positions from and to changes the definition of table n. The
-// position from must not decrease between calls.
+// changes reports whether a statement in the given range of the log changes the definition of table n. The start of the
+// range must not decrease between calls.
 func (l *lookahead) changes(ctx context.Context, n name, from, to point) (bool, error) {
 	b := &l.binlog
 	if b.at.before(from) {

@@ -18,8 +18,8 @@ import (
 // errMoved means that a snapshot must be retried.
 var errMoved = errors.New("the table's definition or the server's log position keeps changing")
 
-// snapshots sends the snapshot of each table that needs one (whose state is due). A table stays in that state until its
-// last row is sent. It is therefore safe to commit at any time: a restart repeats the unfinished snapshot.
+// snapshots sends the snapshot of each table that needs one. A table is marked as needing it until its last row is
+// sent. It is therefore safe to commit at any time: a restart repeats the unfinished snapshot.
 func (r *reader) snapshots(ctx context.Context) error {
 	if !r.pending {
 		return nil
@@ -85,8 +85,8 @@ func (r *reader) snapshot(c *conn, t *table) (err error) {
 	if at, err = r.openReadView(c, t.name, d.engine); err != nil {
 		return err
 	}
-	// Retry if the table has changed, or if the snapshot's position is behind the reader's. MariaDB sends a transaction
-	// to replicas before committing it, so the reader may have skipped a transaction that the snapshot lacks.
+	// Retry if the table has changed, or if the snapshot's position is behind the reader's. The latter can happen
+	// because MariaDB sends a transaction to replicas before committing it. The snapshot would lack that transaction.
 	if held, err := r.server.describe(t.name); err != nil {
 		return err
 	} else if !held.equal(d) || held.engine != d.engine || at.before(r.at.point) {

@@ -21,8 +21,8 @@ type state string
 const (
 	following state = "following" // send the rows; the table's definition is valid
 	due       state = "snapshot"  // skip the rows; a coming snapshot will have them
-	created   state = "created"   // first find the definition, and announce it with a truncation event
-	altered   state = "altered"   // first find the new definition
+	created   state = "created"   // a new table: find its definition, send a truncation event, then the rows
+	altered   state = "altered"   // find the table's new definition, then send the rows
 	rowless   state = "rowless"   // skip the rows; the table is a sequence
 )
 
@@ -31,8 +31,8 @@ type tablePosition struct {
 	State state `json:"state"`
 	Since point `json:"since"` // the log position of the snapshot; earlier events are skipped
 	// Excluded lists the columns left out of the table's events. They stay out until the next snapshot, even if the
-	// options no longer name them. A user must remove a dropped column from the options, but the unread part of the log
-	// may still have its values.
+	// options no longer exclude them. Otherwise a column that was dropped, and therefore removed from the options,
+	// would leak from the unread part of the log.
 	Excluded []string `json:"excluded,omitempty"`
 	definition
 }
@@ -167,8 +167,7 @@ func (c *catalog) put(s state, names ...name) error {
 	return c.out.Mark(c.namesPart(), tableNames{c.names()})
 }
 
-// forget removes a table. Its name stays in the stored list of names until the list is next written, when another table
-// is added.
+// forget removes a table. Its name stays in the stored list of names until another table is added.
 func (c *catalog) forget(n name) error {
 	delete(c.tables, n)
 	return c.out.Mark(c.part(n), nil)

@@ -14,7 +14,7 @@ import (
 
 // definitionIn returns the table definition in a table map, the binary log event that describes the columns of the
 // following rows. The event must have been logged with binlog_row_metadata=FULL. A table map shows MariaDB's UUID and
-// INET types as BINARY. To recover these types, definitionIn looks for a column of the same name in the list similar.
+// INET columns as BINARY, so their types are taken from columns of the same name in the parameter similar.
 func (s *server) definitionIn(m *replication.TableMapEvent, similar []column) (d definition, err error) {
 	collations, labelCollations, unsigned := m.CollationMap(), m.EnumSetCollationMap(), m.UnsignedMap()
 	for i, columnName := range m.ColumnNameString() {
@@ -55,7 +55,7 @@ func (s *server) nativeIn(m *replication.TableMapEvent, i int, set string) (stri
 			labels[j] = "'" + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(label) + "'"
 		}
 		return map[bool]string{true: "enum(", false: "set("}[m.IsEnumColumn(i)] + strings.Join(labels, ",") + ")", err
-	case wire == proto.MYSQL_TYPE_STRING: // bits 8 and 9 of the length are inverted in the high byte
+	case wire == proto.MYSQL_TYPE_STRING: // the length is the low byte plus two inverted bits of the high byte
 		return s.stringType("", (high&0x30^0x30)<<4|low, set)
 	case wire == proto.MYSQL_TYPE_VARCHAR:
 		return s.stringType("var", meta, set)

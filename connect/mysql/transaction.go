@@ -120,7 +120,7 @@ func (tx *transaction) control(s statement) (last bool) {
 			tx.savepoints = map[string]int{}
 		}
 		tx.savepoints[s.id] = tx.count
-	case rollbackTo: // a savepoint before the first row may not be logged, and then counts as 0
+	case rollbackTo: // a savepoint set before the first row may be missing from the log; it counts as step 0
 		tx.undone = append(tx.undone, [2]int{tx.savepoints[s.id], tx.count})
 	case xaCommit, xaRollback:
 		tx.xid, tx.decision = s.id, s.verb

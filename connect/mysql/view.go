@@ -42,9 +42,8 @@ func (r *reader) openReadView(c *conn, n name, engine string) (at point, err err
 }
 
 // viewBetweenXACommits opens a view on MariaDB at a moment when no XA COMMIT is running. The server logs an XA COMMIT
-// before InnoDB commits it. A view that opened in between would have a log position after the transaction, but would
-// lack the transaction's rows. viewBetweenXACommits first looks for a pause in the XA transactions, and blocks commits
-// only if it finds none.
+// before InnoDB commits it, so a view opened in between would lack rows that precede its log position. The function
+// first waits for a pause in the XA transactions. If there is none, it blocks commits.
 func (s *server) viewBetweenXACommits(c *conn) error {
 	for range quietTries {
 		if quiet, err := s.viewInPause(c); err != nil || quiet {

@@ -19,10 +19,9 @@ import (
 )
 
 const (
-	// originField is a field that the sink adds to the documents of change events. It names the Kafka partition that
-	// the row came from, so that a truncation can find that partition's documents. For a row of a snapshot, the
-	// partition is followed by "@" and the snapshot's time. At the end of the snapshot, the sink can then find the
-	// documents that the snapshot did not write.
+	// originField is a field that the sink adds to the documents of change events. It names the row's Kafka partition,
+	// as in "orders+3", so that a truncation can find that partition's documents. A snapshot's rows also get the
+	// snapshot's time, as in "orders+3@1700000000000", so that they can be told from older documents.
 	originField = "__origin"
 	// maxIDBytes is the server's limit on document ids. A single longer id would fail the whole request.
 	maxIDBytes = 512
@@ -38,7 +37,7 @@ const (
 	remove        // delete the document with the id
 	truncate      // delete all documents from the record's partition
 	begin         // a snapshot begins; the existing documents stay for now
-	sweep         // a snapshot ends: delete the partition's documents that it did not write
+	sweep         // a snapshot ends: delete the partition's documents that the snapshot did not write
 	abandon       // a snapshot ends without some of its rows
 )
 
@@ -52,7 +51,7 @@ type action struct {
 	snapshot string // for the end of a snapshot, the originField value of the snapshot's documents
 
 	replaces bool // a snapshot row, which must replace an existing document despite write.method=create
-	evicted  bool // with replaces: the deletion of the existing document has been sent
+	evicted  bool // the sink has already sent a deletion of that existing document
 }
 
 // An address identifies a document.
@@ -205,8 +204,8 @@ func (m *mapper) columnsOf(e *rows.Event) []change.Column {
 	return m.columns
 }
 
-// complete turns a patch into a put. It takes the missing fields from before, the previous version of the document. It
-// leaves out the fields of columns that have been dropped.
+// complete turns a patch into a put, by taking the missing fields from the previous version of the document (before).
+// It leaves out the fields of columns that have been dropped.
 func (m *mapper) complete(a *action, before []byte) {
 	// These can't fail: the parser or the server has accepted each input before.
 	fields, _ := m.parser.Row(a.record.Value)

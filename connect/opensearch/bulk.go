@@ -90,11 +90,11 @@ func (w *writer) bulk(ctx context.Context, actions []action) ([]item, error) {
 	return response.Items, nil
 }
 
-// classify examines the response to a bulk request. It returns the actions to send again. These include any later
-// actions on the same document ids, even successful ones, because a repeated action would otherwise overwrite them. The
-// result busy is a temporary error, set if the retry must wait. The result final is an error that ends the task.
+// classify examines the response to a bulk request, and returns the actions to send again. If an action is repeated,
+// all later actions on the same document id are repeated too, to keep their order. The result busy is a temporary
+// error, set if the retry must wait. The result final is an error that ends the task.
 func (w *writer) classify(actions []action, items []item) (again []action, busy, final error) {
-	behind := map[string]bool{} // ids with an action to repeat; not by index, which may have several names
+	behind := map[string]bool{} // ids with an action to repeat, in any index: an index may have aliases
 	for i, it := range items {
 		a, o := &actions[i], cmp.Or(it.Index, it.Create, it.Update, it.Delete)
 		conflict := o.Status == http.StatusConflict

@@ -21,15 +21,15 @@ import (
 // aliased is the identity of an alias or a data stream, which has no single UUID because its indexes may come and go.
 const aliased = "alias"
 
-// rejectedSuffix is appended to a partition's stamp if a record of the partition was rejected since the partition's
-// last snapshot began.
+// rejectedSuffix is appended to a partition's stamp if the sink has rejected a record since the last table snapshot
+// began in that partition.
 const rejectedSuffix = " rejected"
 
 // Stamp implements [connect.Stamper].
 func (w *writer) Stamp(ctx context.Context, stamps map[connect.Partition]string) ([]connect.Partition, error) {
 	for p, stamp := range stamps {
 		index, had := strings.CutSuffix(stamp, rejectedSuffix)
-		// Unless this task has newer information, trust the stamp: another task may have owned the partition meanwhile.
+		// Take the flag from the stamp, unless this task has changed it: another task may have owned the partition.
 		if stamps[p] = index; !w.unstamped[p] {
 			w.rejected[p] = had
 		}

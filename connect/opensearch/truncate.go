@@ -54,7 +54,7 @@ func (w *writer) abandon(ctx context.Context, end *action) error {
 // deleteAll scans the documents of the event's partition, and deletes those for which the function matches returns
 // true.
 func (w *writer) deleteAll(ctx context.Context, event *action, matches func(hit) bool) error {
-	var failed error // kept from Retry, because send does its own retries
+	var failed error // an error of send, which has done its own retries and must not be retried again
 	err := w.cluster.client.Retry(ctx, func() error {
 		return w.scan(ctx, event, func(hits []hit) bool {
 			var deletions []action

@@ -26,8 +26,8 @@ type writer struct {
 	pending      []action
 	pendingBytes int
 	warned       time.Time                    // when a conflict was last logged
-	rejected     map[connect.Partition]bool   // a record was rejected since the partition's last snapshot began
-	unstamped    map[connect.Partition]bool   // the entry in rejected has changed since the last call of Stamp
+	rejected     map[connect.Partition]bool   // whether a record was rejected since the last table snapshot began
+	unstamped    map[connect.Partition]bool   // whether the entry in the map rejected has changed since the last call of Stamp
 	written      map[connect.Partition]string // the index last written to, since the last call of Stamp
 	forbidden    bool                         // the sink lacks permission to read index settings
 }
@@ -109,8 +109,8 @@ func (w *writer) Close() error {
 	return nil
 }
 
-// completePatches turns the pending patches, which lack their unchanged columns, into whole documents. The sink cannot
-// use the server's partial update, which accepts no external version.
+// completePatches turns the pending patches, which are updates without their unchanged columns, into whole documents.
+// The server's own partial update is no alternative, because it cannot take the record's offset as the version.
 func (w *writer) completePatches(ctx context.Context) error {
 	if !slices.ContainsFunc(w.pending, func(a action) bool { return a.kind == patch }) {
 		return nil

@@ -110,9 +110,9 @@ func (c *capture) gapAtStart(s *slot, p *publication) string {
 	return ""
 }
 
-// begin sets up a capture from scratch, and stores its first position. It updates the publication before it creates the
-// slot, because the server decodes each change with the catalog as it was at that time. It creates the slot before it
-// opens the snapshot, so that no change falls between the two.
+// begin sets up a capture from scratch, and stores its first position. The publication is updated before the slot is
+// created, because the server decodes each change with the publication as it was at the time of the change. The slot is
+// created before the snapshot is opened, so that no change falls between the two.
 func (c *capture) begin(ctx context.Context, s *slot) error {
 	entries, tables, err := c.syncPublication(ctx)
 	if err != nil {

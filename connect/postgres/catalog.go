@@ -34,7 +34,7 @@ type table struct {
 	Partitioned bool
 	Partitions  []storage // the partitions at all levels, sorted by OID
 	Columns     []column  // the published columns
-	Derived     []derived // generated columns that the source must compute; none if the publication lists columns
+	Derived     []derived // generated columns that the source computes; empty if the publication has a column list
 	Unsent      bool      // the table has generated columns that the publication lacks
 	KeyID       uint32    // the OID of the primary key
 	Attributes  int64     // changes whenever a column is altered
@@ -52,8 +52,8 @@ type storage struct {
 	OID      uint32
 	File     uint32 // pg_class.relfilenode, which changes with a truncation or a rewrite
 	Identity string // pg_class.relreplident
-	// Key lists, sorted by name, the columns of the replica identity's index. Without such an index, it lists those of
-	// the primary key, if that key could serve as the replica identity.
+	// Key lists the columns of the replica identity's index, sorted by name. If there is no such index, Key lists the
+	// columns of the primary key, provided that the primary key could serve as the replica identity.
 	Key []string
 }
 
@@ -79,7 +79,7 @@ func keyAmong(key []string, columns []column) []string {
 	return key
 }
 
-// unidentified returns those of the table and its partitions whose replica identity is not enough to tell which row was
+// unidentified returns the relations (the table and its partitions) whose replica identity does not show which row was
 // updated or deleted.
 func (t *table) unidentified() (parts []storage) {
 	key := t.key()

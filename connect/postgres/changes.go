@@ -104,12 +104,11 @@ func (m *rowChange) fillFromBefore() (lacking bool) {
 	return lacking
 }
 
-// lookUp reads from the table the values that a change in the log lacks. If the flag whole is set, it reads all
-// unchanged large (TOAST) values, because the row's key is new and so no consumer has them. Otherwise it reads only the
-// generated columns that could not be computed.
+// lookUp queries the table for the values that a change in the log lacks. Normally it reads only the generated columns
+// that could not be computed. The flag whole means that the row has a new key, under which no consumer knows its
+// values. Then lookUp also reads the large (TOAST) values that the log omits as unchanged.
 //
-// The table may be ahead of the stream. That does no harm: if the values have changed again, or the row has a new key
-// or is gone, a later event reports it.
+// The table may have changed since this event. That does no harm, because a later event reports that change.
 func (s *stream) lookUp(ctx context.Context, r *relation, fields []field, whole bool) error {
 	if r.now == nil || len(r.key) == 0 {
 		return nil

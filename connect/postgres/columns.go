@@ -10,7 +10,7 @@ import (
 )
 
 // checkColumns returns an error if an entry of "column.include.list" or "column.exclude.list" matches no column. It is
-// called before a table is sent with a new schema, so that an excluded column does not leak after being renamed.
+// called before a table is sent with a new schema, because an excluded column that was renamed would otherwise leak.
 func (c *capture) checkColumns(ctx context.Context, db *conn) error {
 	if c.lists.columns.All() {
 		return nil

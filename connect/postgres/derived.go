@@ -55,8 +55,8 @@ type formula struct {
 	types  []uint32 // the type OIDs of the parameters
 }
 
-// addDerived adds the table's current derived columns to a relation. It leaves out a column whose inputs were altered
-// later than the stream's current position. That alteration triggers a snapshot, which will include the column.
+// addDerived adds the table's derived columns, as the catalog has them now, to a relation. It leaves out a column whose
+// inputs differ between the catalog and the stream. Such a table was altered, and gets a new snapshot anyway.
 func (s *stream) addDerived(ctx context.Context, r *relation, excluded func(column) bool) error {
 	if r.now == nil {
 		return nil
@@ -127,8 +127,8 @@ func (s *stream) derive(ctx context.Context, r *relation, fields []field, onlyId
 			} else if s.db.pg.IsClosed() {
 				return nil, false, fmt.Errorf("compute a generated column of %v: %w", r.name, s.db.explain(result.Err))
 			} else {
-				// The row must be older than the expression or one of its types. The error is not reported, because
-				// it may quote the value of an excluded column.
+				// The expression or a type must have changed since the row was written. The error is not reported,
+				// because it may quote the value of an excluded column.
 				unknown = true
 				if err := s.scheduleSnapshot(r); err != nil {
 					return nil, false, err

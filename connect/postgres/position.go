@@ -63,8 +63,8 @@ type state struct {
 	Fields     digest `json:"fields,omitzero"`
 	Derived    digest `json:"derived,omitzero"`
 	// Excluded lists the columns left out of the table's events. They stay out until the next snapshot, even if the
-	// options no longer name them. A user must remove a dropped column from the options, but the unread part of the
-	// stream may still have its values.
+	// options no longer exclude them. Otherwise a column that was dropped, and therefore removed from the options,
+	// would leak from the unread part of the stream.
 	Excluded nameSet `json:"excluded,omitempty"`
 }
 
@@ -77,10 +77,9 @@ func stateOf(t *table) state {
 	}
 }
 
-// onlyAddedNulls reports whether the columns of t are those of the state, plus at most some added columns that started
-// as NULL in all rows. Events with the added columns may already have been sent. The result is false if any column was
-// dropped, because an added column could have the same name. A rewrite of the table, which can also fill an added
-// column, is not detected here.
+// onlyAddedNulls reports whether t still has the columns that s describes, and any added columns started as NULL in all
+// rows. It returns false if any column was dropped, because an added column could have the same name. It does not
+// detect a rewrite of the table, which can also fill an added column.
 func (s state) onlyAddedNulls(t *table) bool {
 	if !extends(t.Columns, s.Shape) || !extends(signature(t.Columns, t.key()), s.Columns) {
 		return false
@@ -123,8 +122,8 @@ func extends[T any](list []T, d digest) bool {
 	return int64(d[0]) <= int64(len(list)) && digestOf(list[:d[0]]) == d
 }
 
-// An offsetStore keeps the source's positions in its [connect.Output]. The stream's position is stored often, so it has
-// a small [connect.Part] of its own. Each table's state has another part, and one more part lists the tables.
+// An offsetStore keeps the source's positions in its [connect.Output], under several keys ([connect.Part]). There is
+// one key for the stream's position, one for each table's state, and one for the list of tables.
 type offsetStore struct {
 	out        connect.Output
 	stream     connect.Part

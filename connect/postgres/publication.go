@@ -137,8 +137,8 @@ func (c *capture) alterTable(ctx context.Context, n name, oid uint32, sql string
 // autovacuum gives up its lock once a statement has waited that long.
 const alterWait = 1500 * time.Millisecond
 
-// alter runs and logs a DDL statement. The SQL in check runs next, in the same transaction, so that its failure rolls
-// the change back. The text in need describes the required privilege, for the error message.
+// alter runs and logs a DDL statement. The parameter check is SQL that runs next in the same transaction, and rolls the
+// change back if it fails. The parameter need names the required privilege, for the error message.
 func (c *capture) alter(ctx context.Context, sql, check, need string) error {
 	err := c.db.execAsUser(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d; %s; %s", min(alterWait, c.Timeout/2).Milliseconds(), sql, check))
 	switch {

@@ -20,8 +20,8 @@ type relation struct {
 	identity []bool // for each column, whether it is part of the replica identity
 	full     bool
 
-	// The following fields are set when the relation's first change arrives, and not when the stream announces the
-	// relation. The stream also announces partitions that never have changes of their own.
+	// The following fields are set only when the relation's first change arrives, because the stream also announces
+	// partitions that never have changes of their own.
 	resolved bool
 	format   *format   // nil if the table is not captured
 	derived  []formula // generated columns that the source computes; appended to the stream's fields
@@ -116,9 +116,9 @@ func (s *stream) keyOf(r *relation) (key []string) {
 	return key
 }
 
-// reconcile compares a relation with the table that its topic holds. If the OID or the columns differ, reconcile sends
-// a truncation and schedules a snapshot. The table's changes are still sent in the meantime. If the table has only
-// gained columns, reconcile leaves the decision about a snapshot to the next catalog poll.
+// reconcile compares a relation with the table as it was last sent to its topic. If the OID or the columns differ,
+// reconcile sends a truncation and schedules a snapshot. The table's changes are still sent in the meantime. If the
+// table has only gained columns, the next catalog poll decides whether it needs a snapshot.
 func (s *stream) reconcile(r *relation) error {
 	was, columns := s.tables[r.name], signature(r.columns, r.key)
 	if was.OID == r.oid && (was.Columns == digestOf(columns) || !s.snapshotsAltered()) {

@@ -25,7 +25,7 @@ type snapshot struct {
 	db    *conn
 	point lsn
 	time  time.Time
-	// tables maps the OID of each table to send to its table.Member. All these tables were published before the point.
+	// tables maps the OID of each table to send to the OID of its entry in the publication, which predates the point.
 	tables map[uint32]uint32
 }
 

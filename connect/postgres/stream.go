@@ -64,7 +64,7 @@ func (c *capture) follow(ctx context.Context) (err error) {
 }
 
 // attach starts replication at the stored position. If the slot is already past that position, the server silently
-// skips ahead. So attach checks the slot's position, and does so after starting, when nobody else can move the slot.
+// skips changes, so attach checks the slot. It checks after starting, because nobody else can move the slot then.
 func (s *stream) attach(ctx context.Context) error {
 	if now, err := s.session.identify(ctx); err != nil {
 		return err

@@ -58,13 +58,11 @@ func (h history) gap(p position) string {
 	return ""
 }
 
-// proves checks an old position that was stored without a timeline. It reports whether the slot s shows that the
-// position is part of this history.
+// proves reports whether a position that was stored without a timeline is part of this history, judging by the slot s.
 //
-// The source advances its slot, so the position is on the slot's timeline or a later one. That reasoning fails for a
-// slot that was created after a failover, which is on the new timeline whatever the position's. So on any timeline but
-// the first, the slot must be the one that the source has used. It counts as such if it has been read on this server,
-// or if it is exactly at the position.
+// The position is taken to be on the timeline that the slot has reached. After a failover, that holds only if s is the
+// slot that the source has used, and not a new one with the same name. The slot counts as the same if it has been read
+// on this server, or if it is exactly at the position.
 func (h history) proves(p position, s *slot) bool {
 	for _, t := range h {
 		if t.Fork < s.Confirmed {

@@ -13,13 +13,12 @@ import (
 // snapshot, and optionally runs a heartbeat query.
 type watch struct {
 	nextPoll, nextHeartbeat time.Time // when the next poll and the next heartbeat are due
-	// noticed is the end of the log at the time when a poll found that a snapshot is needed. The snapshot is not opened
-	// until the stream is close to this LSN, because an open snapshot would hold back vacuum while the stream catches
-	// up.
+	// noticed is where the log ended when a poll found that a snapshot is needed. The snapshot is opened only when the
+	// stream is close to this LSN, because an open snapshot would block vacuum while the stream catches up.
 	noticed lsn
-	// blocker and wait are set when open transactions have blocked a snapshot. The next attempt is made once all
-	// transactions with IDs below blocker have ended. Each attempt may wait longer for open transactions than the last;
-	// wait is the last attempt's limit.
+	// These fields are set when open transactions have prevented a snapshot. The source tries again once all
+	// transactions with IDs below the field blocker have ended. The field wait is how long the last attempt was allowed
+	// to wait for open transactions. The next attempt may wait longer.
 	blocker int64
 	wait    time.Duration
 }
@@ -139,8 +138,8 @@ func (c *capture) missing(entries []entry) []name {
 	return slices.DeleteFunc(c.names(), func(n name) bool { return exists[n] })
 }
 
-// current reports whether a table can do without a new snapshot, because its topic already has all its rows or will get
-// them from the stream.
+// current reports whether a table needs no new snapshot, because each of its rows is already in its topic or will come
+// from the stream.
 func (c *capture) current(ctx context.Context, t *table) (bool, error) {
 	was, is := c.tables[t.name], stateOf(t)
 	switch {
@@ -155,13 +154,13 @@ func (c *capture) current(ctx context.Context, t *table) (bool, error) {
 	case !was.onlyAddedNulls(t) || was.KeyID != is.KeyID || was.Fields != is.Fields:
 		return false, nil
 	case was.File != is.File && was.Attributes != is.Attributes:
-		// ALTER COLUMN TYPE ... USING changes both File and Attributes, even if the type stays the same. TRUNCATE and
-		// SET DEFAULT each change only one of them.
+		// The table was rewritten and a column was altered, so ALTER COLUMN TYPE ... USING may have changed the values.
+		// TRUNCATE alone changes only File, and SET DEFAULT only Attributes.
 		return false, nil
 	case !extends(t.Labels, was.Labels) || !extends(files(t.Partitions), was.Partitions):
 		return false, nil
 	}
-	// A new partition must be empty, because the stream lacks the rows that a partition had when it was attached.
+	// A new partition needs a snapshot unless it is empty: the stream lacks the rows that it had when it was attached.
 	for _, p := range t.Partitions[was.Partitions[0]:] {
 		empty, err := value[bool](ctx, c.db, fmt.Sprintf("pg_relation_size(%d) = 0", p.OID))
 		if err != nil && !lockedOrAltered(err) {

@@ -69,9 +69,9 @@ func (w *writer) remove(key []byte) {
 	}
 }
 
-// written returns the name of a Redis set. The set lists the keys that the change events of the current record's
-// partition have written. Every partition has a copy of a truncation event, and each copy deletes only the keys in its
-// partition's set. So it does not matter which partition is ahead, and no unrelated key is deleted.
+// written returns the name of the Redis set that lists the keys written by change events of the current partition.
+// Every partition has a copy of a truncation event, and each copy deletes only the keys in its partition's set. So it
+// does not matter which partition is ahead, and no unrelated key is deleted.
 func (w *writer) written() string {
 	return reserved + "keys:" + w.task.Connector + ":" + w.cursors[w.record.Origin()].field + ":" + w.record.Topic
 }

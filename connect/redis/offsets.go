@@ -20,8 +20,8 @@ import (
 const reserved = "millrace:sink:"
 
 // An offsetStore runs Redis commands and advances the sink's offsets in one atomic step. A connector's offsets are
-// stored in a Redis hash. Each field is named "TOPIC:PARTITION" and has the value "NEXT_OFFSET OWNER TOPIC_ID". The
-// owner is a random token that changes whenever a task claims the partition, which fences the previous task.
+// stored in a Redis hash, with one field per partition: the name is "TOPIC:PARTITION" and the value "NEXT_OFFSET OWNER
+// TOPIC_ID". The owner is a random token. A task that claims the partition replaces it, which fences the previous task.
 type offsetStore struct {
 	client  *goredis.Client
 	task    *connect.Task
@@ -113,12 +113,12 @@ func (o *offsetStore) Move(ctx context.Context, offsets map[connect.Partition]in
 //
 //   - the number of cursors;
 //   - for each cursor, its field, offset and owner;
-//   - for each command, the number of its arguments, the cursor that it moves or 0, that cursor's new offset, and the
-//     arguments.
+//   - for each command, its argument count, the number of the cursor that it advances (or 0), that cursor's new offset,
+//     and the command's arguments.
 //
-// Redis has no rollback, so the offsets must be saved even if a command fails. To make sure that they can be, the
-// script first saves them unchanged. That write fails if ACLs forbid it or Redis is out of memory. Once a script has
-// written something, Redis no longer rejects its commands for lack of memory.
+// Redis has no rollback, so the offsets must be saved even if a command fails. The script therefore begins by saving
+// them unchanged, as a test: if ACLs or a lack of memory forbid that write, no command has run yet. After a script's
+// first write, Redis no longer rejects its commands for lack of memory.
 const runScript = `
 local cursors, at = tonumber(ARGV[1]), {}
 for c = 1, cursors do

@@ -45,12 +45,11 @@ func (i *id) UnmarshalText(text []byte) (err error) {
 
 // A position is a place in a stream.
 //
-// A position includes a count in order to detect lost entries. IDs are not consecutive, so they can't show whether
-// trimming has removed entries after the position or has stopped right at it. The count can: if the stream's first
-// entry is after the position, then unread entries were lost exactly if more than Count entries were removed.
+// Count serves to detect lost entries, which the IDs cannot show because they are not consecutive. If the stream's
+// oldest entries were trimmed, and more than Count of them are gone, then some were never read.
 type position struct {
 	ID    id    `json:"id"`    // the ID of the last entry that was read
-	Count int64 `json:"count"` // the number of entries ever added up to ID; 0 with a nonzero ID means unknown
+	Count int64 `json:"count"` // how many entries were added up to ID; 0 with a nonzero ID means unknown
 }
 
 // start returns the position at which to begin reading a new stream: its end if latest is true, and otherwise its
@@ -75,7 +74,7 @@ func (at position) check(p page) (_ position, gap string) {
 	case at.unknown():
 	case passed && removed > at.Count:
 		return position{at.ID, removed}, fmt.Sprintf("%d entries after %s were trimmed or deleted before they were read", removed-at.Count, at.ID)
-	case len(p.entries) < pageSize && beforePage > at.Count: // XDEL shows only on the stream's last page
+	case len(p.entries) < pageSize && beforePage > at.Count: // deletions by XDEL are detectable only on the last page
 		return position{at.ID, beforePage}, fmt.Sprintf("%d entries up to %s were deleted with XDEL before they were read", beforePage-at.Count, p.last)
 	}
 	return at, ""

@@ -11,9 +11,8 @@ import (
 	"github.com/millrace/millrace/connect/internal/rows"
 )
 
-// seen returns the name of a Redis set. The set lists the keys that the current table snapshot has written from the
-// record's partition. It also has the member named by the constant intact, from the start of the snapshot until a
-// record is rejected.
+// seen returns the name of the Redis set that lists the keys written by the current partition's table snapshot. The set
+// also holds a marker (see intact), which is removed if a record is rejected during the snapshot.
 func (w *writer) seen() string {
 	return reserved + "snapshot:" + w.task.Connector + ":" + w.cursors[w.record.Origin()].field
 }
@@ -24,7 +23,7 @@ const intact = reserved + "intact"
 // WatchesRejections implements [connect.RejectionWatcher].
 func (*writer) WatchesRejections() {}
 
-// noteRejection notes that a record was rejected. If a snapshot is in progress, it will then delete no keys at its end,
+// noteRejection notes that a record was rejected. A snapshot in progress will then delete no old keys at its end,
 // because the rejected record may have been one of its rows.
 func (w *writer) noteRejection() {
 	if w.Truncations == "apply" && !w.appends() {

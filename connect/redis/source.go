@@ -124,7 +124,7 @@ func (r *reader) sendPage(st *stream, p page) (more bool, err error) {
 	} else if gap != "" {
 		r.task.Log.Warn("the source continues after a gap", "stream", st.key, "gap", gap)
 	}
-	// If the position has just been changed, the page was read from the wrong place. Skip it, and read again.
+	// If the check above has moved the position, the page was read from the wrong place. Skip it, and read again.
 	if more = at.ID != st.position.ID; !more {
 		for _, e := range p.entries {
 			if err := r.send(st, e); err != nil {

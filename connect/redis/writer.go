@@ -58,8 +58,8 @@ func (w *writer) Write(ctx context.Context, records []connect.Record) error {
 		if rejected || r.Rejected {
 			w.noteRejection()
 		}
-		// The offset advances with the record's last command. The earlier commands may therefore run again after a
-		// failure, which is safe because they are idempotent. An append is not, so it advances the offset itself.
+		// The offset advances with the record's last command, so its earlier commands may run again after a failure.
+		// They are idempotent, except for an append to a stream or list, which therefore advances the offset itself.
 		if n := len(w.commands); n == 0 || w.commands[n-1].record != r {
 			w.add()
 		}

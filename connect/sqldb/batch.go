@@ -89,8 +89,8 @@ func (b *batch) add(ctx context.Context, o *op) error {
 	return nil
 }
 
-// formerKey returns the old key if an update changes the key, or nil. A source never sends an update of its own primary
-// key, but the option "key.fields" may choose other fields as the key.
+// formerKey returns the old key if an update changes the key, or nil. That happens only if the option "key.fields"
+// chooses the key, because a source sends a change of the primary key as a deletion and an insert.
 func (o *op) formerKey() (old rows.Row) {
 	if o.action != put || !slices.ContainsFunc(o.key, func(f rows.Field) bool { return !slices.Equal(o.before.Get(f.Name), f.Value) }) {
 		return nil

@@ -75,8 +75,8 @@ func (w *writer) awaitDeadLetters() error {
 	return nil
 }
 
-// A batchBisector finds the bad ops of a batch by writing the batch in smaller chunks. Smaller chunks also bring the
-// writes back into record order. A whole batch is reordered, which can itself violate a constraint.
+// A batchBisector finds the bad ops of a batch by writing the batch in smaller chunks. This also helps if no op is bad:
+// the writes within a chunk are reordered, which can violate a constraint, but the chunks keep their order.
 //
 // With savepoints, the chunks share a transaction. A failed chunk halves the size of the next one, and a successful
 // chunk doubles it, so the number of rows sent stays linear in the batch size. Without savepoints, each half of the
@@ -86,7 +86,7 @@ type batchBisector struct {
 	rest      []op  // the ops that are not written yet
 	size      int   // the size of the next chunk
 	maxSize   int   // the largest chunk; less than the batch size, so that the recursion ends
-	rejectErr error // why the first op of rest could not be rejected
+	rejectErr error // the error from rejecting rest[0], which ends the task
 }
 
 var errSavepointLost = errors.New("the database error has ended the transaction")
@@ -165,7 +165,7 @@ func (s *batchBisector) transact(ctx context.Context) error {
 	return err
 }
 
-// writeChunks writes chunks from s.rest. It returns nil if the transaction may commit with the offsets in moved.
+// writeChunks writes chunks from s.rest, and advances the offsets in moved. If it returns nil, tx may be committed.
 func (s *batchBisector) writeChunks(ctx context.Context, tx session, tables []*table, moved pendingPositions) error {
 	for len(s.rest) > 0 {
 		var chunk []op

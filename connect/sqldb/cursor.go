@@ -38,7 +38,7 @@ type cursorState struct {
 type progress struct {
 	Met    uint64 `json:"met,string,omitempty"`   // the hash of the last truncation read from the partition
 	Latest int64  `json:"ms,omitempty"`           // the time of the partition's last applied change
-	Ended  uint64 `json:"ended,string,omitempty"` // the hash of the truncation that began the last finished snapshot
+	Ended  uint64 `json:"ended,string,omitempty"` // the hash of the truncation whose snapshot the partition has finished
 }
 
 // Resume fences the former owners of partitions, and returns their offsets.
@@ -177,8 +177,8 @@ func (p position) clone() *position {
 	return &p
 }
 
-// snapshot returns copies of the positions that the given ops (parsed records) would advance, so that the caller can
-// undo the advance.
+// snapshot copies the positions that the given ops (parsed records) would advance, so that the caller can undo the
+// advance. It has nothing to do with a snapshot of a table.
 func (a pendingPositions) snapshot(ops []op) pendingPositions {
 	before := pendingPositions{}
 	for i := range ops {

@@ -21,9 +21,9 @@ type ddl struct {
 	native bool // the source's native column types may be used
 }
 
-// grow creates the table, or adds and widens columns, as the ops (parsed records) require. It saves the table's state,
-// which lists the sink's columns, before it runs the DDL. MySQL commits DDL implicitly, so with the opposite order a
-// crash could leave a column that the state does not list.
+// grow creates the table, or adds and widens columns, as the ops (parsed records) require. It first saves the new
+// columns in the table's state, and then runs the DDL. MySQL commits DDL at once, so in the opposite order a crash
+// could leave a column that the state does not list.
 func (d ddl) grow(ctx context.Context, e entry, ops []*op) error {
 	g, err := d.schemaChangeFor(d.table, ops)
 	if err != nil || !g.needed() {
@@ -62,8 +62,8 @@ func (d ddl) widen(ctx context.Context, g *schemaChange) error {
 	return d.alter(ctx, clauses)
 }
 
-// applyPending alters the table to the columns in its state's Pending field, which a truncation event or a snapshot has
-// announced.
+// applyPending alters the table to the new columns that a truncation event or a snapshot has announced. They are stored
+// in tableState.Pending.
 func (d ddl) applyPending(ctx context.Context, e entry) error {
 	state := d.table.state
 	if err := d.reshape(ctx, state.Columns, state.Pending); err != nil {
@@ -74,8 +74,8 @@ func (d ddl) applyPending(ctx context.Context, e entry) error {
 	return err
 }
 
-// reshape alters the table to follow a change of the source table, whose columns were old and are now to.Columns.
-// Columns that the source never had stay as they are.
+// reshape alters the table to match a changed source table. The parameter old holds the source's previous columns, and
+// to.Columns its new ones. Columns that the source never had stay as they are.
 func (d ddl) reshape(ctx context.Context, old []change.Column, to *shape) error {
 	t := d.table
 	if !t.exists() {
@@ -125,12 +125,12 @@ func (d ddl) reshapeColumns(ctx context.Context, old []change.Column, to *shape,
 	return clauses, nil
 }
 
-// rekeys reports whether the key of to.Columns differs from the key of the old columns.
+// rekeys reports whether the old and the new columns have different keys.
 func rekeys(old []change.Column, to *shape) bool {
 	return len(old) > 0 && !slices.Equal(keyOf(old), keyOf(to.Columns))
 }
 
-// retyped reports whether c, one of to.Columns, needs a different type than it had among the old columns.
+// retyped reports whether the new column c needs a different type than the old column of the same name.
 func retyped(old []change.Column, to *shape, c change.Column) bool {
 	was := find(old, c.Name)
 	return was != nil && (*was != c || c.Key && rekeys(old, to)) // a key column's size may depend on the number of key columns

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// A dialect holds everything that differs between databases. Optional fields are marked as such.
+// A dialect holds everything that differs between databases.
 type dialect struct {
 	quoteMark   string
 	numbered    string // the prefix of a parameter's number; "" if parameters are "?"
@@ -49,8 +49,8 @@ type dialect struct {
 	number func(c *column, text string) (any, error)
 	// causedByData reports whether an error is caused by a statement's values, or by column names or types.
 	causedByData func(err error) bool
-	// guardDDL takes a lock that keeps other tasks from altering a table. It is needed in databases that commit
-	// implicitly on DDL, which releases the transaction's own locks. For other databases the function is nil.
+	// guardDDL takes a lock that keeps other tasks from altering a table. It is nil unless DDL commits the transaction
+	// implicitly, and so releases the transaction's own locks.
 	guardDDL func(ctx context.Context, s session, t *table) (release func(), err error)
 }
 

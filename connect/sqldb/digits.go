@@ -52,7 +52,7 @@ func (t *table) splits(o *op, c *column) bool {
 	return true
 }
 
-// split adds to g.inexact the columns that need a digits column in order to store the values of o, a parsed record.
+// split finds the columns that need a digits column to store the parsed record o, and adds them to g.inexact.
 func (g *schemaChange) split(o *op) {
 	for _, row := range [...]rows.Row{o.row, o.before} {
 		for _, f := range row {
@@ -103,8 +103,8 @@ func (t *table) linkDigits() {
 	}
 }
 
-// set stores the statement argument for the value v in values, at the index of column c. If c has a digits column, set
-// fills in that column's argument too.
+// set converts v to a statement argument, and stores it in the slice values at the index of column c. If c has a digits
+// column, set stores the argument for that column too.
 func (b *batch) set(values []any, o *op, c *column, v rows.Value) (err error) {
 	if c.digits != nil {
 		if values[c.digits.index] != (absent{}) {

@@ -43,11 +43,10 @@ type tableState struct {
 	// Columns are the columns that the topic's change events declared, or that the sink inferred from the records'
 	// fields. The sink never drops or retypes any other column.
 	Columns []change.Column `json:"columns,omitempty"`
-	// Pending holds new columns that the table must be altered to before the next row is written. While Pending is set,
-	// the table either is empty or has a Snapshot in progress.
+	// Pending holds the table's new columns, until the table has been altered to them. No row is written meanwhile.
+	// While Pending is set, the table either is empty or has a Snapshot in progress.
 	Pending *shape `json:"pending,omitempty"`
-	// Snapshot is the source snapshot in progress, which began with the event in Truncation. It is nil if there is
-	// none.
+	// Snapshot is set while the sink applies a snapshot of the source table. A snapshot begins with a truncation event.
 	Snapshot *snapshot `json:"snapshot,omitempty"`
 }
 

@@ -43,8 +43,8 @@ type op struct {
 
 	event    bool
 	debezium bool
-	// snapshot is set for the event that begins a snapshot and for each of the snapshot's rows. It is set for the event
-	// that ends the snapshot only if the snapshot is complete, that is, if the source rejected none of its rows.
+	// snapshot marks the events of a snapshot: its beginning, its rows and its end. The end is marked only if the
+	// source rejected none of the snapshot's rows.
 	snapshot bool
 	// source is the table that the event comes from in the source database. A tombstone names no table, so it takes the
 	// table of the event before it.
@@ -216,8 +216,8 @@ func (r *reader) recordKey(key []byte) (rows.Row, error) {
 	return rows.Row{{Name: scalarKey, Value: text}}, err
 }
 
-// pick returns the named fields, taking each from the first of the rows that has it. If none of the rows has a field,
-// pick returns that field's name as missing.
+// pick returns the named fields, taking each from the first row that has it. If a field is in none of the rows, pick
+// returns its name.
 func pick(names []string, from ...rows.Row) (picked rows.Row, missing string) {
 	picked = make(rows.Row, len(names))
 	for i, name := range names {

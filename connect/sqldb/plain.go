@@ -41,8 +41,8 @@ func describePlain(ctx context.Context, pool *sql.DB, t *table) error {
 		}
 	}
 	if err != nil {
-		// There is no standard error for a missing table, so any error is taken to mean that. But for a table that the
-		// sink has created, require a SQLSTATE of class 42. A wrong guess would make the sink skip deletions.
+		// SQL has no standard error for a missing table, so any error counts as one. If the sink has created the table,
+		// only SQLSTATE class 42 counts, because a wrong guess would make the sink skip deletions.
 		if len(t.state.Columns) > 0 && !strings.HasPrefix(sqlState(err), "42") {
 			return err
 		}

@@ -16,7 +16,7 @@ type schemaChange struct {
 	table *table
 	state tableState // the new state
 	noted bool       // state has a new Topic or Shared value
-	// wanted holds the columns to add or widen, and the columns that change events declare for the first time.
+	// wanted holds the columns to add or widen, and existing columns that the state does not list yet.
 	wanted shape
 	// inexact lists the SQLite columns that need a second column for the exact digits of numbers; see digitsSuffix.
 	inexact []*column
@@ -45,7 +45,7 @@ func (w *writer) schemaChangeFor(t *table, ops []*op) (*schemaChange, error) {
 				declared = o.shape
 				g.declare(declared)
 			}
-		// A stray value that is not an object adds no column to a table of objects.
+		// A value that is not a JSON object gets a column only in a new table, and only if no value is an object.
 		case o.action == put && (!o.scalar || !objects && !t.exists()):
 			g.infer(o)
 		}

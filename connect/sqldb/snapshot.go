@@ -23,14 +23,13 @@ import (
 //     end of the snapshot deletes all other rows.
 //   - Without a key, the snapshot's rows go to the staging table, and changes go to both tables. The end replaces the
 //     table's rows with the staged ones in one transaction.
-//   - If the old rows don't fit the snapshot's columns, the staging table gets those columns and stands in for the
-//     table: it receives all rows and changes, and the tableState describes it. The end reshapes the table and replaces
-//     its rows.
+//   - If the old rows don't fit the snapshot's columns, the staging table gets the new columns and stands in for the
+//     target table: it receives all rows and changes. The end alters the target table and replaces its rows.
 type snapshot struct {
 	Stage stage `json:"stage"`
-	// Shape holds the columns of the snapshot's first row. Until that row arrives, it holds the columns of the
-	// truncation event. Once the tableState has the columns too, Shape keeps only the key columns, because the plain
-	// dialect limits the size of the stored state.
+	// Shape holds the columns of the truncation event, and later those of the snapshot's first row. Once the table's
+	// stored state (tableState) lists these columns too, Shape keeps only the key columns, because some databases limit
+	// the size of that state.
 	Shape      *shape          `json:"shape"`
 	Incomplete bool            `json:"incomplete,omitempty"` // rows were rejected, so the old rows must stay
 	Former     []change.Column `json:"former,omitempty"`     // the target table's columns, during standingIn
@@ -43,7 +42,7 @@ type stage int
 
 const (
 	announced  stage = iota
-	shaped           // the table has the snapshot's columns, or tableState.Pending has them
+	shaped           // the table has the snapshot's columns, or is about to be altered to them
 	staging          // the staging table exists, and the target table is still written
 	standingIn       // the staging table exists, and is written instead of the target table
 )
@@ -52,8 +51,8 @@ func (s *snapshot) at(stage stage) bool { return s != nil && s.Stage == stage }
 
 func (s *snapshot) hasStaging() bool { return s.at(staging) || s.at(standingIn) }
 
-// abandonSnapshot forgets the snapshot in progress. If the state described a staging table, it describes the target
-// table again.
+// abandonSnapshot forgets the snapshot in progress. If a staging table was standing in, s gets the target table's
+// columns back.
 func (s *tableState) abandonSnapshot() {
 	if s.Snapshot.at(standingIn) {
 		s.Columns = s.Snapshot.Former
@@ -178,8 +177,8 @@ func (d ddl) createStaging(ctx context.Context, s *snapshot) error {
 	return nil
 }
 
-// growStaging applies the schema change g to the staging table too, if the snapshot has no key. Only then does the
-// staging table hold whole rows beside the target table's.
+// growStaging applies the schema change g to the staging table too, if the snapshot has no key. With a key, the staging
+// table holds only keys and needs no change.
 func (d ddl) growStaging(ctx context.Context, g *schemaChange) error {
 	if s := d.table.state.Snapshot; !s.at(staging) || !s.keyless() {
 		return nil
@@ -237,8 +236,8 @@ func (w *writer) endSnapshot(ctx context.Context, t *table, o *op) error {
 			return err
 		}
 		for _, other := range others {
-			// Wait for any partition that has not reached the end. A partition with changes newer than the end does not
-			// count: it was added later and has no end event.
+			// Keep the old rows until every partition has reached the snapshot's end event. Ignore a partition that has
+			// newer changes than that event: it was added to the topic later, and has no end event.
 			if other.Ended != p.Ended && other.Latest <= o.time {
 				_, err := w.offsets.save(ctx, tx, e, t.state)
 				return err
@@ -249,7 +248,7 @@ func (w *writer) endSnapshot(ctx context.Context, t *table, o *op) error {
 				return fmt.Errorf("rows of the snapshot were rejected, and table %s can't keep its old rows, since its columns or its key have changed: "+
 					"to continue without the rejected rows, set snapshots=truncate", t.name)
 			}
-			// Have the caller swap in the staged rows. The offset advances only when it retries afterwards.
+			// This error makes the caller move the staged rows into the table, and then call endSnapshot again.
 			return schemaMismatch{t, []*op{o}}
 		}
 		return w.removeOldRows(ctx, tx, t, e)
@@ -303,9 +302,9 @@ func (d *dialect) replacing(t, staged *table, columns string) []string {
 	}
 }
 
-// finishDDL runs the DDL that must follow the transaction of a truncation or of a snapshot's end. The flag staged means
-// that the table had a staging table before that transaction. If a crash leaves the staging table behind, the next
-// snapshot drops it.
+// finishDDL runs the DDL that is due after a truncation or a snapshot's end has been committed. The flag staged means
+// that there was a staging table before the commit. If a crash leaves the staging table behind, the next snapshot drops
+// it.
 func (w *writer) finishDDL(ctx context.Context, t *table, staged bool) error {
 	if staged && !t.state.Snapshot.hasStaging() {
 		if err := w.exclusively(ctx, t, func(tx session, _ entry) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/connect/change"
 )
 
-// If a source's snapshot has columns that the target table's old rows don't fit, a staging table "stands in" for the
+// The target table's old rows may not fit the columns of a source's snapshot. A staging table then "stands in" for the
 // target table: it receives all rows until the snapshot ends. The sink then alters (reshapes) the target table and
 // replaces its rows with the staged ones.
 
@@ -84,8 +84,7 @@ func (d ddl) reshapeWithRows(ctx context.Context, old []change.Column, to *shape
 	return d.reshape(ctx, old, to)
 }
 
-// addDigitsOf gives the target table the same extra columns for exact digits as the staging table has; see
-// digitsSuffix.
+// addDigitsOf adds to the target table any columns for exact digits that the staging table has; see digitsSuffix.
 func (d ddl) addDigitsOf(ctx context.Context, staged *table) error {
 	if !staged.doubles {
 		return nil

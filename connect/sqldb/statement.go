@@ -64,8 +64,8 @@ func (s *statement) exec(ctx context.Context, in session) (sql.Result, error) {
 // statementBytes limits the size of the values in one statement, because MySQL limits the packet size.
 const statementBytes = 1 << 20
 
-// chunks splits rows into chunks, one for each statement. A chunk has at most the number of rows given in most. Chunk
-// sizes are powers of two, so that the driver has few distinct statements to cache.
+// chunks splits rows into chunks, one for each statement. The parameter most limits the rows in a chunk. Chunk sizes
+// are powers of two, so that the driver has few distinct statements to cache.
 func chunks[T any](all []T, most int, values func(T) []any) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		for len(all) > 0 {

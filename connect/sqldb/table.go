@@ -48,8 +48,8 @@ type column struct {
 	kind         change.Type // the kind of values that the type holds
 	required     bool        // an INSERT must give a value
 	generated    bool        // no statement may give a value
-	// equal and same each hold the SQL to put before and after a parameter, in order to compare the parameter with the
-	// column. The field equal is used to look up a key, and the field same to find a row in a table without a key.
+	// These fields each hold the SQL to put before and after a parameter, in order to compare it with the column. The
+	// first is used to look up a key, and the second to find a row in a table without a key.
 	equal, same [2]string
 
 	scale        *int               // the decimal places that the column rounds to; nil if it does not round

@@ -16,8 +16,8 @@ import (
 // the table when the first partition reaches the event. It then skips the rows of each other partition until that
 // partition reaches the event too, because the truncation would have removed those rows.
 //
-// Events are recognized by their hash. The time is needed for two cases in a lagging partition: the partition may still
-// contain earlier truncations, or retention may have removed its copy of the event.
+// Events are recognized by their hash. The time orders the events of a lagging partition, which may still contain
+// earlier truncations, or may have lost its copy of this event to retention.
 type truncation struct {
 	Hash uint64 `json:"hash,string"` // the hash of the event's bytes
 	Time int64  `json:"ms"`
@@ -28,14 +28,14 @@ func truncationOf(event []byte, time int64) truncation {
 	return truncation{xxhash.Sum64(event) | 1, time}
 }
 
-// covers reports whether the table's last truncation came after a row, so that the row must be skipped. The parameter
-// time is the row's time, and met is the Hash of the last truncation read from the row's partition.
+// covers reports whether the table's last truncation came after a row, so that the row must be skipped. It takes the
+// Hash of the last truncation read from the row's partition (met), and the row's time.
 func (last truncation) covers(met uint64, time int64) bool {
 	return last.Hash != 0 && met != last.Hash && time <= last.Time
 }
 
-// precedes reports whether the truncation next, which was just read from a partition, has yet to be applied to the
-// table. The parameter met is as in covers.
+// precedes reports whether the table's last truncation is older than the one just read from a partition (next), which
+// must then be applied. The parameter met is as in covers.
 func (last truncation) precedes(met uint64, next truncation) bool {
 	return last.Hash == 0 || met == last.Hash || next.Hash != last.Hash && next.Time > last.Time
 }
@@ -126,8 +126,8 @@ func (w *writer) progressOfOthers(ctx context.Context, tx session, t *table, o *
 	return found, err
 }
 
-// empty deletes a table's rows. Unless the shape next is nil, empty also stores it in tableState.Pending, as the
-// columns that the table must get.
+// empty deletes a table's rows. If new columns are given (next), it also stores them in tableState.Pending, so that the
+// table is altered afterwards.
 func (w *writer) empty(ctx context.Context, tx session, t *table, e entry, next *shape) error {
 	if t.exists() {
 		if _, err := tx.ExecContext(ctx, "DELETE FROM "+t.quoted); err != nil {

@@ -226,8 +226,8 @@ func (w *writer) describe(ctx context.Context, tx session, t *table) error {
 	return w.db.read(ctx, tx, t)
 }
 
-// live advances the partitions' offsets in moved past the ops. It returns the ops to write, by table, leaving out those
-// that a later truncation event has made obsolete.
+// live returns the ops to write, by table. It leaves out the ops that a later truncation event has made obsolete. It
+// also advances the pending offsets (moved) past all the ops.
 func (w *writer) live(ops []op, moved pendingPositions) map[*table][]*op {
 	live := map[*table][]*op{}
 	for i := range ops {

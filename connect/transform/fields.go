@@ -130,8 +130,8 @@ func (r replacement) apply(o jsondoc.Object) (jsondoc.Object, error) {
 	return o, nil
 }
 
-// plan returns the changes to make to the change events of a table. It sorts the field names in the options into two
-// groups: columns of the row, and fields of the event itself.
+// plan decides how to edit the change events of a table. Each field name in the options refers either to a column of
+// the row or to a field of the event itself.
 func (r replacement) plan(e *envelope.Event, t envelope.Table) (plan eventPlan, err error) {
 	row, outside := replacement{renames: map[string][]byte{}}, replacement{renames: map[string][]byte{}}
 	place := func(name string) (*replacement, string) {

@@ -32,8 +32,8 @@ func (s syntax) paths(option string, texts ...string) ([]path, error) {
 }
 
 // parsePath parses a path in the syntax V2, in which dots separate names and backticks enclose a name that contains
-// dots. It returns nil if a backtick is not closed. Within such a name, a backtick next to a dot must be escaped with a
-// backslash.
+// dots. Within the backticks, a literal backtick that is next to a dot must be escaped with a backslash. parsePath
+// returns nil if a backtick is not closed.
 func parsePath(text string) (p path) {
 	for more := true; more; {
 		var name string

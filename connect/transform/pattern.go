@@ -12,8 +12,8 @@ import (
 
 // A pattern is a parsed date pattern of Java's SimpleDateFormat. It uses UTC, and US names and week numbering.
 //
-// It differs from Java in one respect: a run of more than three letters S stands for the digits of a fraction of a
-// second. Java reads those digits as milliseconds, so that ".123456" adds two minutes.
+// It differs from Java in one respect: SSSS and longer runs of S stand for a fraction of a second. Java reads these
+// digits as a number of milliseconds, so that ".123456" adds two minutes.
 type pattern []element
 
 // An element is one part of a pattern: either a pattern letter that is repeated count times, or a literal text.

@@ -67,8 +67,8 @@ func (r *reading) digits(width int) (n, count int) {
 	return n, count
 }
 
-// number parses the numeric element e. It reads all consecutive digits, unless abuts is set, which means that another
-// numeric element follows directly. Then it reads only as many digits as e has letters.
+// number parses the numeric element e, normally from all consecutive digits. The flag abuts means that another numeric
+// element follows directly, as in yyyyMMdd. Then number reads only as many digits as e has letters.
 func (r *reading) number(e element, abuts bool) bool {
 	width := 9
 	if abuts {

@@ -29,8 +29,8 @@ func (s side) editStep(edits fieldEdits) connect.Step {
 	return s.rowStep(func(_ *connect.Record, o jsondoc.Object) (jsondoc.Object, error) { return edits.apply(o) }, edits.plan)
 }
 
-// rowStep returns a Step that edits a change event according to the eventPlan that the function plan returns for the
-// event's table. The Step edits any other object with the function plain.
+// rowStep returns a Step that edits objects. For a change event, it applies the eventPlan that the function plan
+// returns for the event's table. For any other object, it calls the function plain.
 func (s side) rowStep(plain func(*connect.Record, jsondoc.Object) (jsondoc.Object, error), plan func(*envelope.Event, envelope.Table) (eventPlan, error)) connect.Step {
 	other := s.objectStep(plain)
 	if s.key {
@@ -164,9 +164,9 @@ func (all fieldEdits) plan(e *envelope.Event, t envelope.Table) (plan eventPlan,
 	return plan, nil
 }
 
-// checkMisses guards against a mistyped path of a field that must be hidden. It rejects an object that has no field at
-// such a path, but has one of the same name in a different letter case or nested deeper. An object that lacks the field
-// altogether is accepted, because the field may be optional.
+// checkMisses guards against a mistyped path of a field that must be hidden. If the path finds nothing, checkMisses
+// searches for the field's name in other letter cases and in nested objects, and fails if it finds it. An object
+// without any such field is accepted, because the field may be optional.
 func checkMisses(o jsondoc.Object, hidden []path) error {
 	for _, p := range hidden {
 		if v, _ := p.get(o); v != nil { // ignore the error: the edit will report it

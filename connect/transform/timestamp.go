@@ -23,12 +23,12 @@ type timestampConverter struct {
 	side
 }
 
-// isoLayouts holds the time formats of package change, by target type.
+// isoLayouts maps each target type to its ISO 8601 layout, as used in change events.
 var isoLayouts = map[string]string{"Date": time.DateOnly, "Time": "15:04:05.999999999", "Timestamp": time.RFC3339Nano}
 
 var perSecond = map[string]int64{"seconds": 1, "milliseconds": 1e3, "microseconds": 1e6, "nanoseconds": 1e9}
 
-// A clock converts time values to the target type of a TimestampConverter.
+// A clock converts time values to the target type of a timestampConverter.
 type clock struct {
 	target    string
 	pattern   pattern

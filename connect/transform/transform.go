@@ -90,7 +90,7 @@ func (s side) of(r *connect.Record) *[]byte {
 	return &r.Value
 }
 
-// split returns names as the result key if s selects the key, and otherwise as the result value.
+// split returns the names as its first result if s selects the key, and otherwise as its second.
 func (s side) split(names []string) (key, value []string) {
 	if s.key {
 		return names, nil

@@ -19,8 +19,8 @@ const maxItems = 1_000_000
 
 var errTooMany = fmt.Errorf("the body has more than %d records", maxItems)
 
-// formatOf returns the format of a body. That is the configured format in option, unless it is "auto". Then the media
-// type decides or, if that says nothing, the body's first character.
+// formatOf returns the format of a body, which is the configured option unless that is "auto". For "auto", the media
+// type decides. If the media type is missing or uninformative, the body's first character decides.
 func formatOf(option, contentType string, body []byte) string {
 	media, _, _ := mime.ParseMediaType(contentType)
 	switch {

@@ -14,8 +14,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// nextPage returns the link to the page that follows the one at address, given that page's response. It returns the
-// zero link after the last page.
+// nextPage takes a page's address and response, and returns the link to the following page. After the last page it
+// returns the zero link.
 func (p *poller) nextPage(address *url.URL, header http.Header, body []byte) (link, error) {
 	target := nextOf(header.Values("Link"))
 	if p.NextField != "" {

@@ -60,7 +60,8 @@ func (p Poll) Check() error {
 // MaxTasks returns 1, because pages are read sequentially.
 func (Poll) MaxTasks() int { return 1 }
 
-// A position is where a Poll resumes. A round is one pass through all pages.
+// A position is where a Poll resumes. A round is one pass through all pages. A cursor marks the newest item so far,
+// for example by its timestamp.
 type position struct {
 	cursor        // the cursor after the last complete round
 	ETag   string `json:"etag,omitzero"`    // the ETag of the response for that cursor, if it was a single page

@@ -74,8 +74,8 @@ type writer struct {
 	client *httpclient.Client
 }
 
-// A rejection reports a bad record from a sending goroutine to the task's goroutine. The sender waits for the verdict
-// on whether the record may be skipped. If it may not, the task stops, and no later record must have been sent.
+// A rejection reports a bad record from a sending goroutine to the task's goroutine. The sender then waits for the
+// verdict on whether the record may be skipped, so that it sends no later record if the task has to stop instead.
 type rejection struct {
 	record  *connect.Record
 	cause   error

@@ -160,8 +160,8 @@ func serve(listener net.Listener, server *http.Server, fail func(error)) (stop f
 	}
 }
 
-// commit writes the records of the request next in a transaction. For up to 100 ms, it adds any further requests that
-// are already waiting. It then commits, and reports the outcome to all these requests.
+// commit writes the records of one request in a transaction. For up to 100 ms, it adds any further requests that are
+// already waiting. It then commits, and reports the outcome to all these requests.
 func commit(out connect.Output, next *post, waiting <-chan *post) (err error) {
 	var taken []*post
 	defer func() {

@@ -47,7 +47,7 @@ func (s sample) rows() iter.Seq[*sampled] {
 	}
 }
 
-// after returns the part of the sample that follows a line. That line has the given number and ends at the offset end.
+// after returns the part of the sample that follows a line, given that line's end offset and number.
 func (s sample) after(end int, line int64) sample {
 	s.data, s.line = s.data[end+lineEnd(s.data[end:]):], line+1
 	return s
@@ -102,7 +102,7 @@ func (s sample) bestSeparator() byte {
 // and those that are narrower than the table and stand above a blank line.
 func titleRows(rows []sampled) (n int) {
 	width, _ := usualWidth(rows)
-	filled := 0 // the width without trailing empty cells, with which spreadsheets pad all rows
+	filled := 0 // the table's width without the empty cells that spreadsheets append
 	for _, r := range rows {
 		filled = max(filled, min(r.width(), width))
 	}
@@ -217,8 +217,8 @@ func (r *Reader) headerNames(rows []sampled) (names []string, _ error) {
 	return names, nil
 }
 
-// hasAbove reports whether some column has a number or a date in the row named lower, and a cell in r for which the
-// function sort returns true.
+// hasAbove reports whether r has a cell that passes the given test, in a column where the lower row has a number or a
+// date.
 func (r sampled) hasAbove(lower sampled, sort func(cell) bool) bool {
 	for i, c := range r.cells[:min(len(r.cells), len(lower.cells))] {
 		if lower.cells[i].numeric() && sort(c) {

@@ -10,7 +10,7 @@ import (
 	"strconv"
 )
 
-// checkHeader checks the guess that rows[0] is the header of a CSV file. The titles are the rows above it. checkHeader
+// checkHeader checks the guess that rows[0] is the header of a CSV file, and that the rows above it are titles. It
 // returns an error if rows[0] looks like data, or if a row above or below it may hold the column names.
 func checkHeader(titles, rows []sampled) error {
 	header := rows[0]

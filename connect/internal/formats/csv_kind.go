@@ -39,8 +39,8 @@ type spelling struct {
 	nulls   []string
 	decimal byte // the configured decimal mark, or 0
 	either  bool // accept both point and comma, because semicolon-separated files often use a decimal comma
-	// quotedText means that a quoted cell counts as text. The exception is a cell that contains the separator, which
-	// needs its quotes even if it is a number.
+	// quotedText means that a quoted cell counts as text, even if it looks like a number. The exception is a cell that
+	// contains the separator, such as "1,5", because it could not be written without quotes.
 	quotedText bool
 	separator  byte
 }
@@ -83,9 +83,9 @@ func (s spelling) appendCell(dst []byte, c cell) (_ []byte, _ kind, sure bool) {
 	return out, k, sure
 }
 
-// pair examines a number with a decimal comma. The result pair reports whether it could also be a list of two ascending
-// numbers of similar size, such as 3,4 or 10,12. The result cents reports whether it has two decimals, like an amount
-// of money.
+// pair examines text that looks like a number with a decimal comma. The first result reports whether it could instead
+// be a list of two ascending numbers of similar size, such as 3,4 or 10,12. The second reports whether it has two
+// decimals, like an amount of money.
 func (s spelling) pair(text []byte) (pair, cents bool) {
 	if !s.either {
 		return false, false

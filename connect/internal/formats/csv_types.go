@@ -10,16 +10,16 @@ import (
 // An evidence accumulates what the cells of one CSV column reveal about the column's type, which is called its kind.
 type evidence struct {
 	kind     kind
-	sure     bool // the decimal mark is unambiguous
-	numerals int  // cells that a person would read as numbers
-	words    int  // all other non-null cells
-	line     int64
-	cell     string // the first cell that kept the column from being numeric; line is its line number
+	sure     bool   // the decimal mark is unambiguous
+	numerals int    // cells that a person would read as numbers
+	words    int    // all other non-null cells
+	line     int64  // the line number of the field cell
+	cell     string // the first cell that kept the column from being numeric
 	code     bool   // that cell is a code such as 01234, which should be text
 	quoted   bool   // that cell is a number in quotes
 
-	// list is set if some cell could be a list of two numbers, such as 3,4. noList is set if some cell with a decimal
-	// mark cannot be such a list, such as 12,5.
+	// The field list is set if some cell could be a list of two ascending numbers, such as 3,4. The field noList is set
+	// if some cell with a decimal mark cannot be such a list, such as 12,5.
 	list, noList bool
 	decimals     int  // number of decimals in the last cell that had any
 	uneven       bool // cells differ in their number of decimals

@@ -12,9 +12,8 @@ import (
 
 const jsonSpace = " \t\r\n"
 
-// jsonFormat chooses between [JSON] and [JSONL] by head, the start of a file, because each format is often saved with
-// the other's extension. If head does not settle it, jsonFormat returns the format of the extension, which is passed in
-// named.
+// jsonFormat chooses between [JSON] and [JSONL] by looking at the start of a file (head), because each format is often
+// saved with the other's extension. If that is inconclusive, it returns the format of the extension (named).
 func jsonFormat(named string, head []byte) string {
 	head = bytes.TrimLeft(head, jsonSpace)
 	first := bytes.TrimRight(head[:lineLength(head)], jsonSpace)

@@ -38,8 +38,8 @@ func NewReader(task *connect.Task, format string, o fileopt.Reading) *Reader {
 }
 
 // Open switches to a file at a position. The zero Position is the start. If the text before the position has changed
-// since it was read, Open returns [ErrChanged]. Unless the flag thorough is set, Open may check only the end of that
-// text.
+// since it was read, Open returns [ErrChanged]. Without the flag thorough, Open may verify only the last bytes before
+// the position.
 func (r *Reader) Open(f File, from Position, thorough bool) error {
 	t, err := openText(f, r.options.Encoding)
 	if err != nil {
@@ -76,7 +76,7 @@ func (r *Reader) Position() Position {
 	return p
 }
 
-// Ahead returns a copy of the next n bytes of text in a file that was just opened, or fewer if no more can be read.
+// Ahead returns a copy of up to n bytes of text after the position. It must be called directly after Open.
 func (r *Reader) Ahead(n int) ([]byte, error) {
 	// Ignore corrupt content here. Send reports it.
 	if err := r.read(max(n-len(r.rest()), 0)); err != nil && r.ioErr != nil {

@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	readBytes     = 256 << 10 // size of one read, and bytes between stored positions
+	readBytes     = 256 << 10 // size of one read; a position is stored after each read
 	recordBytes   = 64 << 20  // maximum record size
-	tailBytes     = 1 << 10   // on every resume, this many bytes before the position are verified
-	thoroughBytes = 64 << 20  // a thorough resume verifies all text before a position up to this offset
+	tailBytes     = 1 << 10   // when reading resumes, at least this many bytes before the position are verified
+	thoroughBytes = 64 << 20  // the most text that a thorough resume verifies in full
 )
 
-// A Position says where to resume reading a file. It points to the end of the last record that was read, before the
-// record's line ending, and includes the parser's state there.
+// A Position says where to resume reading a file, and holds the parser's state at that point. It points to the end of
+// the last record that was read, before the record's line ending.
 type Position struct {
 	Offset  int64  `json:"position"` // counted after gunzip and UTF-16 decoding, without the byte-order mark
 	Line    int64  `json:"line"`     // line of Offset, from 1; 0 before the first record

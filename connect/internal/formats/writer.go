@@ -143,8 +143,8 @@ func endRow(dst []byte) []byte {
 	return dst
 }
 
-// appendText appends a text cell. It quotes text that a CSV reader might split or trim, whichever separator that reader
-// assumes.
+// appendText appends a text cell. It quotes any text that a CSV reader might split or trim, even if the reader guesses
+// the wrong separator.
 func (w *CSVWriter) appendText(dst, text []byte) []byte {
 	switch {
 	case !w.Formulas && formula(text):

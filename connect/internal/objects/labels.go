@@ -14,8 +14,8 @@ var periods = [...]struct{ label, layout string }{{"year", "2006"}, {"month", "0
 // depth maps [fileopt.Layout].Folders to the number of periods in a path. With depth 0, the only label is "partition".
 var depth = map[string]int{"month": 2, "day": 3, "hour": 4}
 
-// labelPrefix is prepended to the labels in a topic's directory names if the topic's rows have a field with the same
-// name as a label. Query engines turn each label into a column, which would hide the field.
+// Query engines turn each label into a column, which would hide a field of the same name. If a topic's rows have such a
+// field, labelPrefix is prepended to the topic's labels, as in record_year=2024.
 const labelPrefix = "record_"
 
 // avoidFields lengthens the prefix of a topic's labels until no label hides a field of the row. The prefix never

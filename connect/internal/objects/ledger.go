@@ -137,10 +137,9 @@ func (l *ledger) stage(ctx context.Context, first int64, content []byte, content
 	return m, l.w.store.Put(ctx, m.From, content, contentType)
 }
 
-// note copies two facts about an object's topic into the ledger, for later tasks: the inferred schema, and the prefix
-// of the directory names (see labelPrefix). Without the schema, a task that first sees only integers would narrow a
-// column's type again. Without the prefix, a task that has not yet seen a conflicting field would go back to the plain
-// directory names.
+// note stores the inferred schema of an object's topic in the ledger, and the prefix of the topic's directory names
+// (see labelPrefix). Both depend on the rows seen so far. A later task sees other rows, and could otherwise choose
+// narrower column types or different directory names.
 func (l *ledger) note(o *object) {
 	if prefix := l.w.prefixes[o.topic]; prefix != "" {
 		l.Prefixes = with(l.Prefixes, o.topic, prefix)

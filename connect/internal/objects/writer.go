@@ -83,8 +83,8 @@ func (w *writer) Resume(ctx context.Context, gained []connect.Partition) (map[co
 	return offsets, nil
 }
 
-// restore adopts the directory-name prefixes and the inferred schemas that earlier tasks stored in a partition's
-// ledger.
+// restore adopts the directory-name prefixes and inferred schemas that earlier tasks stored in a partition's ledger,
+// the small object that records the partition's progress.
 func (w *writer) restore(l *ledger) error {
 	for topic, prefix := range l.Prefixes {
 		w.prefixes[topic] = max(w.prefixes[topic], prefix)

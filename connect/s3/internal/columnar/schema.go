@@ -34,9 +34,8 @@ type Column struct {
 	declared bool // a change event declared the column, so its values have the formats of package change
 }
 
-// A Schema lists the columns of one Parquet file. While the file is being filled, its Schema may gain columns, and
-// integer columns may become doubles, because the earlier rows still fit. Any other change makes a new Schema, and
-// therefore a new file.
+// A Schema lists the columns of one Parquet file. While the file is being filled, columns may be added and integer
+// columns may become doubles. Any other change would not fit the earlier rows, so it starts a new Schema and file.
 type Schema struct {
 	columns  []Column
 	index    map[string]int
@@ -128,7 +127,7 @@ func (s *Schema) cut(n int) {
 	s.columns = s.columns[:n]
 }
 
-// widen returns the narrowest column that holds both the new value and c's earlier values. The result keeps reports
+// widen returns the narrowest column that holds both the new value and c's earlier values. The second result reports
 // whether the new value can go into the same file as the earlier rows.
 func (v *values) widen(c Column, value jsontext.Value) (_ Column, keeps bool) {
 	if parsed, ok := v.of(&c, value); ok {

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/connect/internal/formats"
 )
 
-// Write writes rows to out as one Parquet file. Every row must fit s, that is, [Schemas.Fit] must have returned s for
-// it. A column that has had only nulls has no type yet and is left out, because a guessed type could differ from the
-// type that the column gets in later files. compression is none, gzip or zstd; anything else means snappy.
+// Write writes rows to out as one Parquet file. [Schemas.Fit] must have returned s for every row. A column that has had
+// only nulls is left out, because its type is still unknown and a guess could conflict with later files. The
+// compression is none, gzip or zstd; anything else means snappy.
 func (s *Schema) Write(out io.Writer, rows iter.Seq[[]byte], compression string) error {
 	columns := slices.DeleteFunc(s.Columns(), func(c Column) bool { return c.Type == "" })
 	if len(columns) == 0 {
