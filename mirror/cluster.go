@@ -69,9 +69,9 @@ func (t topicLayout) leader(partition int32) leader {
 	return t.leaders[partition]
 }
 
-// mark returns the id that identifies a topic in the record header that prevents mirroring loops. It is the topic's id
-// or, on a cluster without topic ids, the cluster's id. The topic's id is preferred because clusters that were set up
-// from the same example config often have the same cluster id.
+// mark returns the id under which a topic appears in the record header that prevents mirroring loops. It is the topic's
+// id if the cluster has topic ids, and otherwise the cluster's id. Cluster ids are less reliable, because people copy
+// them from example configs.
 func (l layout) mark(topic string) []byte {
 	if id := l.topics[topic].id; id != [16]byte{} {
 		return base64.RawURLEncoding.AppendEncode(nil, id[:])

@@ -84,7 +84,7 @@ type Flow struct {
 	RefreshInterval    time.Duration // how often topics, configs and ACLs are compared. Default: 10s.
 	CheckpointInterval time.Duration // how often group offsets are translated; may be Off. Default: 5s.
 	HeartbeatInterval  time.Duration // may be Off. Default: 1s.
-	// TakeoverAfter is how long a standby process waits for a commit by the active process before it takes over.
+	// TakeoverAfter is how long the active process may go without a commit before a standby process takes over.
 	// Default: 15s.
 	TakeoverAfter time.Duration
 }

@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// flowPages limits the size of the mapping from source to target offsets, which the ledger stores in pages. A flow
-	// keeps this many pages. Its partitions get equal shares, but at least leastPages each.
+	// The ledger stores its mapping from source to target offsets in pages. A flow keeps flowPages of them, divided
+	// equally among its partitions. Each partition may keep at least leastPages.
 	flowPages, leastPages = 1 << 16, 16
 	// grace is how long the final commit may take at shutdown.
 	grace = 10 * time.Second
-	// slowWrite is the time limit for writing one fetch response. If writing takes longer, the copier starts to merge
-	// the batches of those partitions into fewer, larger ones.
+	// If writing one fetch response to the target takes longer than slowWrite, the copier starts to merge the batches
+	// of the response's partitions into fewer, larger ones.
 	slowWrite = 250 * time.Millisecond
 	// afterError is how long a partition pauses after a failed fetch.
 	afterError = 200 * time.Millisecond
@@ -228,8 +228,8 @@ func (c *copier) note(l *partitionState, b *repack.Batch, sent *outgoingBatch) e
 		c.block(l, fmt.Errorf("write to %s on %s: %w", sent.to.Topic, c.target.alias, sent.rejected))
 		return nil
 	case sent.base < l.End().Down:
-		// The target has lost records. End the session: the next one aborts the transaction with this batch, so that
-		// the batch does not precede the lost records, which it copies again.
+		// The target has lost records, which must be copied again before this batch. End the session, so that the next
+		// session aborts the transaction that holds this batch.
 		c.shortened[l.key] = sent.base
 		return fmt.Errorf("%s-%d on %s is shorter than it was", sent.to.Topic, sent.to.Partition, c.target.alias)
 	}

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// fetchBytes and partitionBytes limit a fetch response, unless its first batch is larger. partitionBytes is a
-	// little under the 1 MiB of a produced batch, so that a partition's records still fit one batch after they get the
-	// mirror's header. Any overflow would cost an extra produce request.
+	// fetchBytes limits a fetch response, and partitionBytes each partition in it. partitionBytes is a little under 1
+	// MiB, the size of a produced batch. A partition's records then fit into one produce request even after the mirror
+	// has added its header to them.
 	fetchBytes, partitionBytes = 6 << 20, 960 << 10
 	// worthFetching is the MinBytes of a fetch: with this much data, a broker responds before the wait time is over.
 	worthFetching = 256 << 10
@@ -152,9 +152,9 @@ func (f *flow) fetch(ctx context.Context, r *fetch) {
 }
 
 // checkWitnesses detects recreated topics on a source without topic ids. A witness is the offset and checksum of a
-// record that was fetched earlier. If the source now has a different record there, the topic was recreated. From time
-// to time a fetch picks a new witness for a partition, and checkWitnesses then verifies the old one. Because this check
-// comes after the fetch, it also proves that the fetched records are still from the same topic.
+// record that was fetched earlier. If the source now has a different record there, the topic was recreated. A witness
+// is checked whenever a fetch has picked a new one to replace it. The check comes after the fetch, so it also proves
+// that the fetched records are from the same topic.
 func (f *flow) checkWitnesses(ctx context.Context, r *fetch) {
 	const atOnce = 16
 	due := slices.DeleteFunc(slices.Clone(r.partitions), func(a *fetchPartition) bool { return a.witness.IsZero() || a.newWitness.IsZero() })

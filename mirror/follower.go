@@ -197,9 +197,9 @@ func (f *follower) createCopy(ctx context.Context, topic string, partitions int,
 	maps.Copy(t.Configs, wanted)
 	created, err := f.target.create(ctx, f.log, t)
 	if errors.Is(err, newtopic.ErrConfig) {
-		// The target has rejected a config, so create the topic without the configs. The next reconcile sets those that
-		// the target accepts, before anything is copied. Only cleanup.policy is still tried now, because some of its
-		// values can't be set later.
+		// The target has rejected a config, so create the topic without its configs. The next reconcile sets the
+		// acceptable ones before anything is copied. The exception is cleanup.policy, which is tried now because some
+		// of its values can't be set later.
 		if policy, ok := wanted["cleanup.policy"]; ok {
 			t.Optional = map[string]string{"cleanup.policy": policy}
 		}

@@ -20,9 +20,9 @@ import (
 )
 
 // A groupSync translates the offsets of the source's consumer groups into offsets on the target. It uses ledgers, in
-// which flows record the target offset of each copied record. For a topic that this flow copies, it translates forward
-// with this flow's ledger. A source topic may also be a copy of a target topic, made by the opposite flow, which
-// mirrors from the target to the source. For such a topic it translates backward with the opposite flow's ledger.
+// which a flow records the target offset of each record that it copies. If this flow copies the topic, the offset is
+// translated forward with this flow's ledger. If the topic is itself a copy, made by the opposite flow (from the target
+// to the source), the offset is translated backward with that flow's ledger.
 type groupSync struct {
 	*flow
 	transactional bool
@@ -46,8 +46,8 @@ func newGroups(f *flow, transactional bool) *groupSync {
 // A move is a translated offset.
 type move struct {
 	checkpoint
-	// echo is set if no consumer committed the offset on the source, but the opposite flow did, by translating it from
-	// the target. Such an offset must not be committed back to the target.
+	// echo is set if the offset on the source was committed by the opposite flow instead of by a consumer. Such an
+	// offset came from the target, and must not be committed back there.
 	echo bool
 }
 
@@ -86,8 +86,8 @@ func (g *groupSync) sync(ctx context.Context) error {
 //   - The opposite flow's checkpoints are read before the offsets. That flow commits a group's offset first and writes
 //     the checkpoint afterwards. In the other order, look could get an old offset with a newer checkpoint, and the
 //     offset would not be recognized as an echo.
-//   - This flow's ledger is read last, and up to the high watermark. It then lists every record that this flow has
-//     copied to the target before the opposite flow's position there.
+//   - This flow's ledger is read last, and up to the high watermark. So it lists every record of this flow that the
+//     opposite flow has already passed on the target.
 func (g *groupSync) look(ctx context.Context) (_ kadm.FetchOffsetsResponses, err error) {
 	if g.from, err = g.source.layout(ctx); err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (g *groupSync) addMove(moves map[groupPartition]move, group string, o kadm.
 	}
 	at := groupPartition{group, there}
 	if old, ok := g.written.state[at]; ok && fit == ledger.Earlier && old.Up <= o.At {
-		offset = max(offset, old.Down) // reuse the exact translation from before the ledger dropped this range
+		offset = max(offset, old.Down) // the ledger is inexact here, but the last checkpoint may be closer
 	}
 	received, ok := g.received.state[groupPartition{group, here}]
 	moves[at] = move{checkpoint{ledger.Point{Up: o.At, Down: offset}, o.Metadata}, ok && received.Down == o.At}
@@ -165,14 +165,14 @@ func (g *groupSync) translate(here ledger.Key, offset int64) (there ledger.Key, 
 }
 
 // translateMutual translates an offset of a topic that is mirrored in both directions under one name. Each cluster has
-// the records produced on both clusters, but in a different order. So translateMutual finds two offsets on the target:
-// the first unread record that was produced on the source, and the first that was produced on the target. The consumer
-// resumes at the earlier one.
+// the records produced on both clusters, but in a different order. So translateMutual finds two unread records on the
+// target: the first that was produced on the source, and the first that was produced on the target. The consumer
+// resumes at the earlier of the two.
 func (g *groupSync) translateMutual(copied, original *ledger.Partition, offset int64) (int64, ledger.Fit) {
 	forward, forwardFit := copied.Forward(offset)
 	back, backFit := original.Back(offset)
-	// The consumer has read all records copied so far. Any record that is copied later will come after everything that
-	// the opposite flow has read, so the backward translation alone is safe.
+	// The consumer has read all records that this flow has copied. Records that it copies later will land after the
+	// backward translation, so resuming there skips none of them.
 	if forwardFit == ledger.AtEnd && g.transactional {
 		return back, backFit
 	}

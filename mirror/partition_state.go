@@ -22,7 +22,7 @@ type partitionState struct {
 	// The next offset to fetch, and the leader epoch before it. Fetching runs ahead of writing.
 	ahead      int64
 	aheadEpoch int32
-	compared   int32 // the last leader epoch whose leader was found to have the records read so far
+	compared   int32 // the epoch of the last leader whose log was checked for the records read
 	generation int   // incremented by rewind, so that the responses to earlier fetches are dropped
 	fetching   bool
 	notBefore  time.Time
@@ -35,7 +35,7 @@ type partitionState struct {
 	merge  bool
 	behind int64 // the lag after the last response with records
 
-	// The source's log start offset and last stable offset, as of the last response. Until then, stable is -1.
+	// The source's log start offset and last stable offset, from the last response. Before the first, stable is -1.
 	logStart, stable int64
 	unsynced         bool // no MirrorMaker 2 offset sync has been written for the last copied record
 }
@@ -66,8 +66,8 @@ func (l *partitionState) rewind() {
 	l.generation++
 }
 
-// epochToCompare returns the leader epoch of the last record read, if the partition has a newer leader whose log has
-// not been checked against that record yet. Otherwise it returns -1.
+// epochToCompare returns -1 unless the partition has a new leader, whose log must still be checked for the last record
+// that was read. In that case it returns the leader epoch of that record.
 func (l *partitionState) epochToCompare() int32 {
 	if now := l.route.from.leader(l.key.Partition).epoch; l.aheadEpoch < now && l.compared != now {
 		return l.aheadEpoch
@@ -102,9 +102,9 @@ func (c *copier) verify(l *partitionState) {
 	l.SourceID, l.TargetID = l.route.from.id, l.route.to.id
 }
 
-// relocate handles a partition whose fetch offset is no longer valid on the source, by choosing a new position. If the
-// flag diverged is set, end is the offset at which the source's log diverges from the records that were read. Otherwise
-// the fetch offset was out of range, and end is the end of the log.
+// relocate chooses a new position for a partition whose fetch offset is no longer valid on the source. If the source's
+// log has diverged from the records that were read, the parameter end is the offset where it diverges. Otherwise the
+// fetch offset was out of range, and the parameter end is the log's end offset.
 func (c *copier) relocate(l *partitionState, end int64, diverged bool) {
 	switch {
 	case l.Next < l.logStart:

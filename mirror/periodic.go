@@ -40,8 +40,8 @@ func (f *flow) attempt(ctx context.Context, what string, job func(context.Contex
 	return err
 }
 
-// beat returns a function that periodically writes heartbeats for the pair of clusters from and to. As in MirrorMaker
-// 2, it writes them to the cluster named by the parameter to.
+// beat returns a function that periodically writes heartbeats for a pair of clusters. As in MirrorMaker 2, it writes
+// them to the second cluster.
 func (f *flow) beat(from, to *clusterClient) func(context.Context) error {
 	out := topicWriter{cluster: to, topic: heartbeats, replicas: f.ReplicationFactor, log: f.log}
 	return f.every(f.HeartbeatInterval, "write heartbeats to "+to.alias, func(ctx context.Context) error {

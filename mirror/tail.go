@@ -30,8 +30,8 @@ type tail[S any] struct {
 	next   int64
 }
 
-// catchUp reads the topic up to its current end. The parameter bound says whether that is the high watermark or the
-// last stable offset. If the topic does not exist, the state is empty.
+// catchUp reads the topic up to the given bound, which is the high watermark or the last stable offset. If the topic
+// does not exist, the state is empty.
 func (t *tail[S]) catchUp(ctx context.Context, bound topicreader.Bound) error {
 	until := int64(-1)
 	err := retry(ctx, func() error {

@@ -101,13 +101,13 @@ func (f *follower) configure(ctx context.Context, topic string, wanted topicConf
 	f.seen[topic] = wanted
 	switch {
 	case f.NoConfigs && (!known || len(before) > 0 || f.limits[f.copyName(topic)] > 0):
-		return nil // with NoConfigs, go on only to set configs that createCopy had to leave out
+		return nil // NoConfigs allows only the configs that createCopy had to leave out
 	case f.mutual && !known:
 		return nil
 	case !f.mutual:
-		// For a one-way copy, compare the wanted configs with the copy's actual ones. For a topic that is mirrored in
-		// both directions, compare them with the source's previous configs, and so pass on only changes. Otherwise each
-		// flow would undo the changes that users make on its target.
+		// For a one-way copy, compare the wanted configs with the copy's actual ones. A topic that is mirrored in both
+		// directions is compared with the source's previous configs instead, so that only changes are passed on.
+		// Otherwise each flow would undo the changes that users make on its target.
 		before = ours.own
 	}
 	name := f.copyName(topic)

@@ -108,9 +108,9 @@ func (p *Partition) drop(from, to int) {
 	p.pages = slices.Delete(p.pages, from, to)
 }
 
-// Trim limits the size of the mapping. It drops the pages before the source's log start offset. It then drops pages
-// from the older half until no more than most pages remain; most must be at least 4. It chooses the pages so that each
-// gap in the mapping is small in proportion to the gap's age.
+// Trim limits the size of the mapping. It drops the pages before the source's log start offset. If the number of pages
+// still exceeds the limit (most, which must be 4 or more), it drops pages from the older half. It chooses them so that
+// the gaps in the mapping are small for recent offsets, and larger for old ones.
 func (p *Partition) Trim(logStart int64, most int) {
 	p.drop(0, sort.Search(max(len(p.pages)-1, 0), func(i int) bool { return p.pages[i].end.Up >= logStart }))
 	for len(p.pages) > most {

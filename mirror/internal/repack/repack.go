@@ -25,10 +25,9 @@ import (
 const Via = "millrace.mirror.via"
 
 const (
-	// Small batches are merged to save produce requests, but only if the fetch returned more than fewBatches batches.
-	// The constant small is the size in bytes below which an uncompressed batch is merged. The constant tiny is that
-	// size for a compressed batch, because recompressing a larger one costs more than the saved request. With
-	// Rules.Hurry, the limit small applies to compressed batches too.
+	// If a fetch returns more than fewBatches batches, the small ones are merged to save produce requests. An
+	// uncompressed batch is merged if it is under 128 KiB (small). A compressed batch is merged only if it is under 4
+	// KiB (tiny), because recompressing more costs more than a request. With Rules.Hurry, 128 KiB applies to both.
 	small, tiny = 128 << 10, 4 << 10
 	fewBatches  = 4
 
