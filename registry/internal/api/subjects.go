@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/registry/internal/policy"
 )
 
-// prefix returns the query parameter "subjectPrefix", or the default value otherwise. If the request's path starts with
-// /contexts/{context}, a wildcard for the context in the prefix matches only that context.
+// prefix returns the query parameter "subjectPrefix", or the given default if the parameter is missing. A prefix may
+// have a wildcard for "any context". If the path starts with /contexts/{context}, the wildcard means that context.
 func (c *call) prefix(otherwise string) subjects.Name {
 	if c.query.Has("subjectPrefix") {
 		otherwise = c.query.Get("subjectPrefix")

@@ -32,8 +32,8 @@ func (r Registry) Check(p subjects.Place, content subjects.Content, normalize bo
 	return r.conflicts(c, s, earlier), nil
 }
 
-// conflicts checks the new schema c against the earlier versions that the compatibility level requires. It returns the
-// incompatibilities with the newest version that has any.
+// conflicts checks the new schema c against the earlier versions that the compatibility level requires, newest first.
+// It stops at the first incompatible version, and returns the reasons.
 func (r Registry) conflicts(c candidate, s settings, newestFirst iter.Seq[*subjects.Version]) []string {
 	direction, transitive := strings.CutSuffix(s.Level, "_TRANSITIVE")
 	if direction == "NONE" {

@@ -41,7 +41,7 @@ type settings struct {
 
 var settable = []string{storedLevel, "compatibilityGroup", "alias", "normalize", "defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"}
 
-// fixed lists the settings of Confluent's registry for which this registry supports only one value, with that value.
+// fixed maps the Confluent settings that cannot be changed in this registry to their only supported values.
 var fixed = map[string]string{"validateFields": "false", "validateRules": "false", "validateNewSchemas": "true", "compatibilityPolicy": `"STRICT"`}
 
 // settingsOf decodes a config. Even if it returns an error, the result has the settings whose values are of the right

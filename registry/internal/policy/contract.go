@@ -31,8 +31,8 @@ func withVersion(m *subjects.Metadata, number int32) *subjects.Metadata {
 	return mergeMetadata(m, &subjects.Metadata{Properties: map[string]string{versionProperty: strconv.Itoa(int(number))}})
 }
 
-// sameContract reports whether c and v have the same metadata and rules, which Confluent calls a data contract. It does
-// not count as a difference if one of them omits the versionProperty.
+// sameContract reports whether c and v have the same metadata and rules, which Confluent calls a data contract. The
+// versionProperty may be missing from either of them.
 func sameContract(c subjects.Content, v *subjects.Version) bool {
 	implied, empty := withVersion(nil, v.Number), new(subjects.RuleSet)
 	stored := mergeMetadata(implied, v.Metadata)
@@ -84,8 +84,8 @@ func mergeRuleSets(layers ...*subjects.RuleSet) *subjects.RuleSet {
 	return &all
 }
 
-// mergeRules appends the rules in newer to the slice rules, with their defaults filled in, and removes the older rules
-// that have the same names. It modifies the slice rules in place.
+// mergeRules appends each element of newer to the first slice, with its defaults filled in, and removes any older rule
+// of the same name. It modifies the first slice in place.
 func mergeRules(rules, newer []subjects.Rule) []subjects.Rule {
 	replaced := map[string]bool{}
 	for _, r := range newer {

@@ -44,9 +44,8 @@ func describe(n subjects.Name) string {
 	return "Subject '" + n.String() + "'"
 }
 
-// SetMode sets the mode of a subject or context. Unless force is set, switching to the mode IMPORT has two effects: it
-// fails if the subject or context has versions that are not deleted, and otherwise it permanently removes the
-// soft-deleted ones.
+// SetMode sets the mode of a subject or context. A switch to IMPORT fails if there are versions that are not deleted,
+// and otherwise removes the soft-deleted versions permanently. The flag force skips both the check and the removal.
 func (r Registry) SetMode(n subjects.Name, mode string, force bool) error {
 	if !slices.Contains(modes, mode) {
 		return Errorf(InvalidMode, "The mode %q is not one of %s", mode, strings.Join(modes, ", "))

@@ -3,8 +3,8 @@
 // Package store keeps the state of a registry in sync with its topic, and writes changes to the topic.
 //
 // Registries that share a topic elect no leader among themselves. Before a registry serves a request, it reads the
-// topic up to the end that the partition's leader reports. That broker may have been replaced without knowing it;
-// [Store.Sync] also guards against that. The file write.go explains how concurrent writes are serialized.
+// topic up to the end that the partition's leader reports. A deposed leader may report an outdated end; [Store.Sync]
+// guards against that too. The file write.go explains how concurrent writes are serialized.
 package store
 
 import (
@@ -60,7 +60,7 @@ type Store struct {
 	state   *snapshot
 	last    atomic.Int64 // the offset of the last record applied; set under mu
 	end     atomic.Int64 // all offsets below it have been read
-	awaited atomic.Int64 // the first offset of the change being committed; set to none once it is read back
+	awaited atomic.Int64 // the first offset of the change being committed, until it is read back; else none
 
 	writeLock chan struct{} // held by the request that writes; guards the fields below
 	producer  *kgo.Client   // nil until the first change, and after a failed attempt

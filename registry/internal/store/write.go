@@ -2,9 +2,9 @@
 
 package store
 
-// Each change to the registry is one transaction, computed from the state as of some offset. The writer produces the
-// change's records, reads the topic up to the first of them, and commits only if it finds no record after that offset.
-// So the topic never holds two conflicting records, of which compaction might keep the wrong one.
+// Each change to the registry is one transaction, computed from the state at some offset of the topic. The writer
+// produces the change's records, and then reads the topic up to them. It commits only if no other record has arrived
+// since that offset. So the topic never holds two conflicting records, of which compaction might keep the wrong one.
 //
 // All registries of a topic share one transactional id. A registry that wants to write takes the id over, which aborts
 // any open transaction of a killed or paused registry. A fenced registry waits for a random time, takes the id back,
@@ -36,8 +36,8 @@ type decision struct {
 	decide    func(*subjects.Change) error
 	records   []subjects.Record
 	rejection error // the error that decide returned
-	after     int64 // the offset of the last record in the state that decide was called with
-	offset    int64 // the offset of the change's first record, once its commit is requested; else none
+	after     int64 // the offset of the last record that had been applied when decide was called
+	offset    int64 // the offset of the change's first record; none until its commit is requested
 }
 
 func (s *Store) decide(d *decision) error {

@@ -13,7 +13,7 @@ import (
 )
 
 // These lists hold the JSON keys that Avro reserves in a type, an enum and a field. All other keys are custom
-// properties. Like Java, the printer drops a reserved key that has no meaning for the type at hand.
+// properties. Like Java, the printer drops a reserved key where it has no meaning, such as "size" in a record.
 var (
 	typeKeys  = []string{"type", "name", "namespace", "doc", "aliases", "fields", "items", "values", "size", "symbols"}
 	enumKeys  = append([]string{"default"}, typeKeys...)
@@ -126,8 +126,8 @@ func (p *printer) field(f *field, space string) {
 	p.WriteByte('}')
 }
 
-// fieldDefault writes a field's default value. For a float or double field, it writes the string "1" as 1.0. In the
-// normalized text, it also writes the number 1 as 1.0.
+// fieldDefault writes a field's default value. For a float or double field, the string "1" is written as 1.0. If the
+// schema is being normalized, the number 1 is written as 1.0 too.
 func (p *printer) fieldDefault(d *jsontree.Value, typ *node) {
 	if (typ.kind == "float" || typ.kind == "double") && (p.Sort || d.Is(jsontree.String)) {
 		if text, ok := javaDouble(d.Text); ok {

@@ -4,8 +4,8 @@
 // compatibility rule fails. A pair of nodes "fits" if the rule holds for it.
 //
 // The verdict on each pair is cached, so a shared type is compared once. In a recursive schema, a pair can come up
-// again while it is still being decided, and is then assumed to fit. If that pair turns out to fail, the positive
-// verdicts reached in the meantime are discarded. A negative verdict is never discarded, so the work is polynomial.
+// again while it is still being decided, and is then assumed to fit. If the assumption proves wrong, the pairs that
+// were found to fit in the meantime are forgotten. Failures are never forgotten, which keeps the work polynomial.
 package compare
 
 import (
@@ -36,8 +36,8 @@ const (
 
 type pair[N comparable] struct{ reader, writer N }
 
-// A Rule checks one pair of nodes by calling the methods of the Walk. It may be called more than once per pair. A rule
-// must be monotonic: it must never fail a pair because another pair fits.
+// A Rule checks one pair of nodes by calling the methods of the Walk. It may be called more than once per pair. It must
+// never fail a pair because another pair fits, since that other verdict may be only an assumption.
 type Rule[N comparable] func(walk *Walk[N], reader, writer N)
 
 // A Walk is one comparison of two schemas.

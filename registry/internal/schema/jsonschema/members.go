@@ -136,8 +136,8 @@ func (c checker) added(name string, read, w *node, words wording) {
 }
 
 // unlisted returns the schemas that may apply to a member that n does not list by name. Normally that is one schema:
-// the first matching one in patternProperties, or else n.others, which may be nil. If Go cannot evaluate a pattern, the
-// result covers both cases, that the pattern matches and that it does not.
+// the first match in patternProperties, or else n.others, which may be nil. A pattern that Go cannot evaluate may or
+// may not match, so its schema is included and the search continues.
 func (c checker) unlisted(n *node, name string) (schemas []*node) {
 	for _, pattern := range n.patterns.keys {
 		matches, known := c.matches(pattern, name)

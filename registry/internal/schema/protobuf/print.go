@@ -16,7 +16,7 @@ import (
 type style struct {
 	normalized        bool
 	withoutExtensions bool
-	fromDescriptor    bool // the schema came as a descriptor, in which every map entry type has a message index
+	fromDescriptor    bool // the schema came as a binary descriptor, where map entry types are ordinary messages
 }
 
 // A printer writes a Protobuf file descriptor as .proto text. It must keep the order of messages, because a Kafka
@@ -102,9 +102,9 @@ func (p *printer) imports(file protoreflect.FileDescriptor) {
 // because a map or group field declares them implicitly.
 func (p *printer) enter(c container, fields []protoreflect.FieldDescriptor) {
 	p.waiting = all(c.Messages())
-	// Every map field has an implicit message type, its entry. Java's deserializer gives that type no message index if
-	// the field is written as map<>. But the client that registered the schema may have given it one, and then the
-	// indexes of all later messages would shift. In that case, keep the entries as explicit messages.
+	// Every map field has an implicit message type, its entry. The client that registered the schema may have counted
+	// that type among the message indexes, but Java's deserializer does not count it for a map<> field. If that would
+	// shift the index of a later message, print the entries as explicit messages.
 	counted, keepEntries := false, false
 	for _, m := range p.waiting {
 		keepEntries = keepEntries || counted && !m.IsMapEntry() && !p.normalized
@@ -142,7 +142,7 @@ func (p *printer) printPreceding(fields ...protoreflect.FieldDescriptor) {
 	switch i := slices.IndexFunc(fields, p.declares); {
 	case i < 0:
 	case p.normalized && fields[i].IsMap():
-		p.messagesBefore(math.MaxInt) // print all: clients that normalize give map entries no index
+		p.messagesBefore(math.MaxInt) // in the normalized text, map entries come after all other messages
 	default:
 		p.messagesBefore(fields[i].Message().Index())
 	}

@@ -27,8 +27,8 @@ type Schema struct {
 	canonical, normalized string
 }
 
-// Parse parses a .proto file, or a FileDescriptorProto in base64. The schema may import the built-in files, and the
-// files whose path and text refs yields.
+// Parse parses a .proto file, or a FileDescriptorProto in base64. The schema may import the built-in files and its
+// referenced files. The sequence refs yields the path and text of each referenced file.
 func Parse(text string, refs iter.Seq2[string, string]) (s *Schema, err error) {
 	defer func() {
 		// The libraries expect valid compiler output, and may panic on the arbitrary input that a client can send.
