@@ -27,7 +27,7 @@ type writer struct {
 	pendingBytes int
 	warned       time.Time                    // when a conflict was last logged
 	rejected     map[connect.Partition]bool   // whether a record was rejected since the last table snapshot began
-	unstamped    map[connect.Partition]bool   // whether the entry in the map rejected has changed since the last call of Stamp
+	unstamped    map[connect.Partition]bool   // whether that flag has changed since the last call of Stamp
 	written      map[connect.Partition]string // the index last written to, since the last call of Stamp
 	forbidden    bool                         // the sink lacks permission to read index settings
 }

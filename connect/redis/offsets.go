@@ -20,8 +20,8 @@ import (
 const reserved = "millrace:sink:"
 
 // An offsetStore runs Redis commands and advances the sink's offsets in one atomic step. A connector's offsets are
-// stored in a Redis hash, with one field per partition: the name is "TOPIC:PARTITION" and the value "NEXT_OFFSET OWNER
-// TOPIC_ID". The owner is a random token. A task that claims the partition replaces it, which fences the previous task.
+// stored in a Redis hash. Each field is named "TOPIC:PARTITION" and has the value "NEXT_OFFSET OWNER TOPIC_ID". The
+// owner is a random token. A task that claims the partition sets a new owner, which fences the previous task.
 type offsetStore struct {
 	client  *goredis.Client
 	task    *connect.Task

@@ -28,8 +28,8 @@ import (
 type snapshot struct {
 	Stage stage `json:"stage"`
 	// Shape holds the columns of the truncation event, and later those of the snapshot's first row. Once the table's
-	// stored state (tableState) lists these columns too, Shape keeps only the key columns, because some databases limit
-	// the size of that state.
+	// stored state (tableState) lists these columns too, Shape keeps only the key columns, because that state may have
+	// a size limit.
 	Shape      *shape          `json:"shape"`
 	Incomplete bool            `json:"incomplete,omitempty"` // rows were rejected, so the old rows must stay
 	Former     []change.Column `json:"former,omitempty"`     // the target table's columns, during standingIn

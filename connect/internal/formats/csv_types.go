@@ -13,7 +13,7 @@ type evidence struct {
 	sure     bool   // the decimal mark is unambiguous
 	numerals int    // cells that a person would read as numbers
 	words    int    // all other non-null cells
-	line     int64  // the line number of the field cell
+	line     int64  // the line number of the cell stored below
 	cell     string // the first cell that kept the column from being numeric
 	code     bool   // that cell is a code such as 01234, which should be text
 	quoted   bool   // that cell is a number in quotes
