@@ -147,8 +147,8 @@ func (l *Log) duplicate(h *recordbatch.Header, original *batchEntry) Appended {
 	}
 }
 
-// Refuse must be called for each batch that is reported to a client as not written. The log then rejects the producer's
-// later batches as out of order, until the producer resends this one.
+// Refuse must be called whenever the broker rejects a client's batch. The log then rejects the producer's later batches
+// as out of order, until the producer resends this one.
 //
 // The log may already hold the batch, if an earlier attempt was accepted before the topic's rules changed. Refuse then
 // returns the batch's position and true, and the client must get that result in place of the error.
@@ -183,8 +183,8 @@ func (l *Log) write(s *segment, batch []byte, h *recordbatch.Header) error {
 		err = io.ErrShortWrite
 	}
 	if err != nil {
-		// The truncation must be durable before new bytes overwrite the torn ones. Otherwise, after a crash, leftover
-		// torn bytes could be mistaken for the data that follows the new bytes.
+		// The truncation must be durable before the next write. Otherwise a crash could leave the new batch followed by
+		// a remnant of the failed write, which recovery could mistake for data.
 		cut := s.file().Truncate(size)
 		if cut == nil {
 			cut = s.file().Sync()

@@ -46,10 +46,10 @@ func checkCRC(batch []byte, h *recordbatch.Header) error {
 
 // A Batch is a record batch that [ValidateBatch] has accepted. [Log.AppendBatch] does not check it again.
 //
-// The first batch of a transaction is rejected with [ErrUnverified] and a ticket, a number that changes whenever a
-// transaction of the producer ends. Once the transaction coordinator has confirmed that the partition is part of the
-// transaction, the caller appends the batch again with the ticket. The ticket is valid unless the transaction has ended
-// in the meantime. Without this check, a delayed batch would open a transaction that never ends.
+// The first batch of a transaction must be verified, because a delayed batch could open a transaction that never ends.
+// So the log first rejects the batch with [ErrUnverified], and returns a number called a ticket. The caller asks the
+// transaction coordinator whether the partition is part of the transaction, and then appends the batch again with the
+// ticket. The ticket becomes invalid if a transaction of the producer ends in the meantime.
 type Batch struct {
 	recordbatch.Header
 	Ticket uint32

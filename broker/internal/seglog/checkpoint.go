@@ -20,8 +20,8 @@ import (
 //	cleaner-checkpoint  "MRCC" | version uint16 = 1 | compacted up to int64 | sparse up to int64 | CRC
 //	.clean      "MRCL" | version uint16 = 1 | log end offset int64 | base of the last segment int64 | its bytes int64 | CRC
 //
-// The CRC-32C, a uint32, covers all preceding bytes. A full disk has no space for a new checkpoint. The existing file
-// is then renamed to <offset>.checkpoint, where the offset is the new log start offset.
+// The CRC is a CRC-32C (uint32) of all preceding bytes. If the disk is too full for a new checkpoint, the existing file
+// is renamed to <offset>.checkpoint, so that its name holds the new log start offset.
 const (
 	checkpointName = "checkpoint"
 	startSuffix    = ".checkpoint"
@@ -107,8 +107,8 @@ func (l *Log) readCheckpoint(moved []int64) (start, recovery int64, err error) {
 	return start, recovery, err
 }
 
-// writeCheckpoint makes the log start offset and the recovery point durable. It writes the leader epochs first, because
-// recovery could not find a missing epoch: it does not read the batches below the recovery point. The caller holds
+// writeCheckpoint makes the log start offset and the recovery point durable. It saves the leader epochs first, because
+// recovery does not read the batches below the recovery point and so cannot rebuild their epochs. The caller holds
 // l.meta.
 func (l *Log) writeCheckpoint(start, recovery int64) error {
 	recovery = max(recovery, l.recovery.Load())
@@ -148,8 +148,8 @@ func (l *Log) renameCheckpoint(start int64) error {
 	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
-// writeCleaned makes the progress of compaction durable. The log is compacted below the offset cleaned, and may have
-// offset gaps below the offset sparse. The caller holds l.meta.
+// writeCleaned makes the progress of compaction durable. Both arguments are offsets: the log is compacted below the
+// first, and may have offset gaps below the second. The caller holds l.meta.
 func (l *Log) writeCleaned(cleaned, sparse int64) error {
 	if cleaned == l.cleaned.Load() && sparse == l.sparse.Load() {
 		return nil

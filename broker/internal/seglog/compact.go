@@ -212,7 +212,7 @@ type rewrite struct {
 	done  *Compacted
 
 	aborted []Aborted      // aborted transactions that may have records in the log
-	copied  abortTracker   // tracks the aborted transactions at the position of the method copy
+	copied  abortTracker   // follows the aborted transactions while [rewrite.copy] walks the log
 	left    map[int64]bool // by producer: whether a batch of its current transaction was kept
 
 	fresh *segment // the segment being written
@@ -249,9 +249,8 @@ func (w *rewrite) round(ctx context.Context, upTo int64) error {
 	return l.writeCleaned(w.end, max(l.sparse.Load(), w.end))
 }
 
-// groupSize returns how many segments from the start of segs can be merged into one. The result is at least 1. It
-// counts only segments that begin before the offset end. The last of segs is the active segment, which is never
-// rewritten.
+// groupSize returns how many leading segments can be merged into one, which is at least 1. It counts only segments that
+// begin before the offset end, and never the active segment, which is the last in segs.
 func (l *Log) groupSize(segs []*segment, end int64) int {
 	t := l.Tuning()
 	size, n := segs[0].size.Load(), 1

@@ -18,9 +18,8 @@ import (
 // checkWindow is the read size for verifying batches.
 const checkWindow = 64 << 10
 
-// A damageWatch tracks corruption in a log that has [Config.OnDamage] set. Batches are verified when they are read.
-// Recent batches are exempt: their CRC was checked at the append, and they are all that followers and most consumers
-// read.
+// A damageWatch tracks corruption in a log that has [Config.OnDamage] set. Batches are verified when they are read,
+// except recent ones, whose CRC was just checked at the append. So followers and caught-up consumers pay nothing.
 type damageWatch struct {
 	recent atomic.Int64 // batches from this offset on are recent
 	aging  atomic.Int64 // the log end offset at the last call of [Log.Age]
@@ -46,8 +45,8 @@ func (l *Log) Check(offset int64) {
 	}
 }
 
-// Suspect verifies the batch that err names, if err is a [*CorruptError]. Such an error alone does not prove damage,
-// because a producer may have sent records that cannot be decoded.
+// Suspect verifies the batch that err names, if err is a [*CorruptError]. Such an error alone does not prove that the
+// file is damaged, because a producer may have sent records that cannot be decoded.
 func (l *Log) Suspect(err error) {
 	if corrupt, ok := errors.AsType[*CorruptError](err); ok {
 		l.Check(corrupt.Offset)

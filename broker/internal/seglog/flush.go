@@ -128,7 +128,7 @@ func (l *Log) syncOnce() error {
 	return nil
 }
 
-// flushLater schedules a sync for one flush interval from now, unless a sync is already scheduled. It applies only to
+// flushLater schedules a sync to run after one flush interval, unless a sync is already scheduled. It applies only to
 // the mode FlushInterval. The caller holds mu.
 func (l *Log) flushLater() {
 	flush := l.Tuning().Flush

@@ -85,8 +85,8 @@ func shortFieldEnd(b []byte, at int) int {
 func skipCommon(b []byte, n int32) (rest []byte, i int32) {
 	const front, more = 16, 0x80 // the bytes examined per record, and the varint continuation bit
 	at := 0
-	// delta holds the varint encoding of i, which is the expected offset delta, with its first byte lowest. mask
-	// selects the bytes of that encoding.
+	// Record i must have the offset delta i. To compare without decoding, the variable delta holds i as an encoded
+	// varint, with the first byte in the lowest bits. mask covers the bytes of that varint.
 	for delta, mask := uint64(0), uint64(0xff); i < min(n, 1<<20) && at <= len(b)-front; i++ {
 		head := (*[front]byte)(b[at:])
 		length, w := int(head[0]), 1

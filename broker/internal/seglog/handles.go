@@ -13,9 +13,8 @@ import (
 )
 
 // Handles limits the number of open segment files across all logs that share it. Files that were not used recently are
-// closed, and reopened on demand. A file that is in use or has unsynced bytes stays open even over the limit. Unsynced
-// bytes count because an fsync on a new descriptor might not report that their writeback has failed. Handles is safe
-// for concurrent use.
+// closed, and reopened on demand. A file that is in use stays open even over the limit. So does a file with unsynced
+// bytes, because an fsync on a new descriptor might not report a failed write. Handles is safe for concurrent use.
 //
 // Lock order: handle.mu before Handles.mu.
 type Handles struct {

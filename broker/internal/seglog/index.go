@@ -18,8 +18,8 @@ type indexes struct {
 	offsets []offsetEntry
 	times   []timeEntry
 	aborted []Aborted // transactions whose abort marker is in the segment, in marker order
-	// lead is the segment's base offset minus the first offset of the oldest transaction that was open at the start of
-	// the segment. It is 0 if no transaction was open.
+	// lead is how far back the segment's transactions reach: the number of offsets from the start of the oldest open
+	// transaction to the segment's base offset. It is 0 if no transaction was open at the base offset.
 	lead int64
 }
 
@@ -59,8 +59,8 @@ func (x *indexes) floorBefore(pos, rel int64) offsetEntry {
 	return x.offsets[i-1]
 }
 
-// cut returns the last entry at or before the byte position pos, where a read that is limited to pos can end. ok is
-// true only if the index shows that the read reaches pos before it reaches the relative offset rel.
+// cut finds where a read that is limited to the byte position pos can end: at the last entry at or before pos. It
+// returns false unless the index shows that pos comes before the read's other limit, the relative offset rel.
 func (x *indexes) cut(pos, rel int64) (_ offsetEntry, ok bool) {
 	i := sort.Search(len(x.offsets), func(i int) bool { return int64(x.offsets[i].pos) > pos })
 	if i == 0 || i == len(x.offsets) || int64(x.offsets[i].rel) > rel {
@@ -86,9 +86,8 @@ func (x *indexes) before(ts int64) (_ timeEntry, ok bool) {
 //	trailer     magic "MRIX" | version uint16 = 1 | entry size uint16 | entries uint32 | log bytes uint32 |
 //	            CRC-32C uint32 of all before
 //
-// If the segment has aborted transactions, or a transaction was open at its base, the trailer of .index has version 2.
-// Between the entries and the trailer come the aborted transactions, then indexes.lead and the number of aborted
-// transactions:
+// If the segment has aborted transactions, or its lead (see [indexes]) is not 0, the trailer of .index has version 2.
+// The following then comes between the entries and the trailer:
 //
 //	each transaction  producer id int64 | first offset int64 | offset of the marker int64
 //	after them        lead int64 | transaction count uint32

@@ -9,20 +9,20 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// Keyed is a fast path for validating produced records. It describes the common records that a topic accepts without
-// further checks. Such a record is well-formed, has a key and no headers, is at most [KeyedBytes] long, and has a
-// timestamp within the bounds. Recognizing and skipping these records takes a fraction of the time of parsing them.
+// Keyed is a filter that speeds up the validation of produced records. It matches the common records that need no
+// further checks: those that are well-formed, have a key and no headers, are at most [KeyedBytes] long, and have a
+// timestamp within the bounds. Skipping such a record is much faster than parsing it.
 type Keyed struct {
 	Earliest, Latest int64 // the bounds of the timestamp in ms, both inclusive
-	OrNull           bool  // the key may be null
+	OrNull           bool  // records with a null key match too
 	Passed           int32 // records skipped so far
 }
 
-// KeyedBytes is the length of the longest record that [Keyed] describes.
+// KeyedBytes is the length of the longest record that [Keyed] matches.
 const KeyedBytes = 1 << 13
 
-// pass skips the records at the front of b that k describes. The argument first is the index of b's first record in the
-// batch. pass may stop early, and never skips the last record of the batch.
+// pass skips the matching records at the front of b. The argument first is the index of b's first record in the batch.
+// pass may stop early, and never skips the last record of the batch.
 func (k *Keyed) pass(h *recordbatch.Header, b []byte, first int32) (bytes int, records int32) {
 	const front = 24 // bytes examined
 	if h.LogAppendTime() {

@@ -9,12 +9,12 @@ import (
 )
 
 // A keyMap maps the hashes of record keys to their latest offset, for compaction. It is an open-addressing table of
-// fixed capacity, without deletion. It uses Amble and Knuth's ordered hashing: each key has a rank, which is part of
-// its hash, and a search stops at the first key of a lower rank. So a search is short even for a missing key in a full
-// table.
+// fixed capacity, without deletion. It uses Amble and Knuth's ordered hashing. Part of each key's hash is its rank, and
+// colliding keys are stored by descending rank. A search stops at the first lower rank, so it is short even for a
+// missing key in a full table.
 //
-// Keys are compared by their hashes only. A false match is very unlikely, because a key is compared with at most a few
-// dozen others, on 96 bits that are independent of its slot.
+// The map stores no keys, only hashes. A false match is very unlikely: a search compares at most a few dozen hashes,
+// each on 96 bits that were not used to choose the slot.
 //
 // When a later record replaces a key's offset, the map marks the old offset in a bitmap. Compaction can then tell which
 // records are superseded without hashing their keys again.
@@ -23,7 +23,7 @@ type keyMap struct {
 	keys  int
 	limit int      // maximum number of keys; at least one slot stays free
 	base  int64    // no offset in the map is lower
-	marks []uint64 // the bitmap of replaced offsets, starting at base; may be too short for all
+	marks []uint64 // bitmap of replaced offsets, starting at base; it may not reach the highest offsets
 }
 
 type keySlot struct {
@@ -111,8 +111,8 @@ func (m *keyMap) latest(k keyHash) int64 {
 	return -1
 }
 
-// replaced reports whether the record put at offset is superseded by a later record with the same key. known is false
-// if the marks do not cover offset.
+// replaced reports whether the record at offset is superseded by a later record with the same key. The second result is
+// false if the bitmap does not cover that offset.
 func (m *keyMap) replaced(offset int64) (is, known bool) {
 	at := uint64(offset - m.base)
 	if at/64 >= uint64(len(m.marks)) {

@@ -10,8 +10,7 @@ import (
 )
 
 // buildKeyMap fills the key map, which holds the latest offset of each key for one round of compaction. It reads the
-// log starting at the offset from, until the map is full or the offset upTo is reached. It sets w.end to the offset at
-// which it stopped.
+// offset range [from, upTo), but stops early if the map is full. It sets w.end to the offset at which it stopped.
 func (w *rewrite) buildKeyMap(ctx context.Context, segs []*segment, from, upTo int64) error {
 	w.c.keys.reset(upTo-from, w.c.mapBytes(), cmp.Or(w.c.LoadFactor, defaultLoadFactor))
 	w.end = from

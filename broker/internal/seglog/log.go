@@ -112,8 +112,8 @@ func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 	case upTo <= start:
 		return start, nil
 	}
-	// Sync the records first. Recovery rebuilds the producers' sequences from the batches. If a crash kept the new log
-	// start offset but lost batches below it, a producer's retry of such a batch would be written a second time.
+	// Sync the records first, because recovery rebuilds the producers' sequences from them. If a crash lost a batch
+	// below the new log start offset, the producer's retry would not be recognized as a duplicate.
 	if err := l.Flush(context.Background(), upTo); err != nil {
 		return start, fmt.Errorf("delete records up to %d: %w", upTo, err)
 	}
@@ -126,8 +126,8 @@ func (l *Log) DeleteRecords(upTo int64) (logStartOffset int64, err error) {
 // moveStart durably sets the log start offset to upTo, and then removes the segments below it. The caller holds meta.
 //
 // On a full disk, moveStart stores the offset by renaming the checkpoint file, and removes segments without the usual
-// delay. It can then remove only segments that an existing snapshot of the producer state covers. The other segments
-// are removed once there is space for a new snapshot.
+// delay. Segments that the last snapshot of the producer state does not cover stay until a new snapshot fits on the
+// disk.
 func (l *Log) moveStart(upTo int64) error {
 	delay := l.Tuning().FileDeleteDelay
 	covered, err := l.keepProducers(upTo)
@@ -154,10 +154,10 @@ func (l *Log) moveStart(upTo int64) error {
 	return nil
 }
 
-// keepProducers makes sure that a snapshot of the producer state covers the segments below upTo, and writes one if
-// necessary. Without it, once those segments are deleted, recovery could not recognize a resent batch as a duplicate.
-// It returns the offset of the newest snapshot. Recovery uses a snapshot only if the recovery point has reached the
-// snapshot's offset. The caller holds meta.
+// keepProducers saves the producer state of the segments below upTo before they are deleted, so that recovery can still
+// recognize a resent batch. It writes a snapshot if the last one is too old, and returns the offset of the newest
+// snapshot. The caller holds l.meta. It must advance the recovery point to the returned offset, or else recovery
+// ignores the snapshot.
 func (l *Log) keepProducers(upTo int64) (covered int64, err error) {
 	segs := *l.segs.Load()
 	n := below(segs, upTo)

@@ -18,12 +18,11 @@ type Marker struct {
 	CoordinatorEpoch int32
 	Commit           bool
 
-	// Before restricts the marker to a transaction that began before this offset; 0 means no restriction. If the
-	// producer has no such transaction, nothing is written. So it is safe to repeat a marker that may already have been
-	// written.
+	// Before makes it safe to repeat a marker. Unless Before is 0, the marker is written only if the producer has an
+	// open transaction that began before this offset.
 	Before int64
-	// Ticket is a result of [Log.Ticket], or 0 for no check. The marker is rejected if the producer has had another
-	// marker since that call.
+	// Ticket guards against a delayed marker. It is an earlier result of [Log.Ticket], and the marker is rejected if
+	// the log has received another marker for the producer since then. 0 disables the check.
 	Ticket uint32
 }
 
@@ -80,8 +79,8 @@ func (m *Marker) header() recordbatch.Header {
 	}
 }
 
-// encode builds the control batch and completes its header in h. If withFirst is set, the record gets a header with the
-// argument first, which is the transaction's first offset.
+// encode builds the control batch and completes its batch header in h. The argument first is the transaction's first
+// offset. It is stored in a record header if withFirst is set.
 func (m *Marker) encode(h *recordbatch.Header, first int64, withFirst bool, nowMs int64) []byte {
 	be := binary.BigEndian
 	kind := uint16(controlAbort)

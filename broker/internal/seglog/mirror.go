@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// foreignProducer is a bit that is set in the producer ids of batches copied from another cluster. This broker's own
-// ids are far below it. Without the bit, a local producer could have the same id as a foreign one. The local producer
-// would then be fenced, or its first batches would be dropped as duplicates.
+// foreignProducer is a bit that is set in the producer ids of batches copied from another cluster. It keeps them apart
+// from local producer ids, which are far lower. A local producer with the same id as a foreign one would be fenced, or
+// its first batches would be dropped as duplicates.
 const foreignProducer = 1 << 62
 
 // Mirror appends the batches of a fetch from another cluster at their original offsets, and ignores a partial batch at

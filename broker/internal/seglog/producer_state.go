@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// keptBatches is how many batches a producer may have in flight, and so how many of its last batches it can resend.
+// keptBatches is how many of a producer's last batches are remembered. A producer has at most this many in flight.
 const keptBatches = 5
 
 // producers holds the state of idempotent producers, by producer id. It is guarded by Log.mu.
@@ -85,7 +85,7 @@ func (ps *producers) check(b *Batch) (*batchEntry, error) {
 	}
 	p := ps.find(h.ProducerID)
 	open := p != nil && p.first >= 0
-	// A higher epoch begins a new transaction too, because the marker of the open one may be in flight.
+	// A higher epoch also begins a new transaction. The marker that ends the open one may still be on its way.
 	begins := !open || h.ProducerEpoch > p.epoch
 	switch {
 	case begins && h.Transactional() && b.Ticket != Trusted && b.Ticket != ps.ticket(h.ProducerID):

@@ -20,7 +20,8 @@ const (
 // caught-up readers one system call per partition. The ring grows when a reader misses bytes that a larger ring would
 // have held.
 //
-// It is safe for concurrent use and never blocks: under contention, a batch is not cached, or is read from its file.
+// A batch's place is its position among all bytes ever added to the ring. Recent is safe for concurrent use and never
+// blocks: under contention, a batch is not cached, or is read from its file.
 type Recent struct {
 	most   int64
 	wanted atomic.Int64 // the size that the ring should have; the next add applies it
@@ -28,7 +29,7 @@ type Recent struct {
 
 	mu    sync.RWMutex
 	ring  []byte
-	first int64 // the place of the ring's first batch; a place is a position among all bytes ever added
+	first int64 // place of the first batch added since the ring last grew
 	end   int64 // place of the next batch
 }
 

@@ -17,11 +17,10 @@ import (
 // maxHeaders limits the headers of a record. A two-byte header takes twenty times as much memory once parsed.
 const maxHeaders = 1 << 20
 
-// Limits on decompressed sizes. Records are decompressed one at a time, so the limit for a batch bounds work, not
-// memory.
+// Limits on decompressed sizes. Records are decompressed one at a time, so the batch limit bounds only CPU time.
 const (
 	maxRecordBytes = 64 << 20 // the limit for one record
-	maxBatchMemory = 1 << 30  // for a stored batch; generous, as a mirror or an earlier release may have accepted it
+	maxBatchMemory = 1 << 30  // for a stored batch; high, because a mirror or an old release may have written it
 )
 
 // EachRecord calls fn for each record of a batch, in order, and returns fn's first error unchanged. The slices of a
@@ -39,8 +38,8 @@ func (u *Unpackers) EachRecord(batch []byte, fn func(Record) error) error {
 
 // EveryRecord is a stricter EachRecord, for a produced batch that has passed [ValidateBatch]. It also rejects input
 // that would stop or mislead a consumer: non-consecutive offsets, bytes after the last record, and a compressed stream
-// with a bad end. More than 256 MiB of records is rejected with [ErrTooLarge]. If skip is not nil, EveryRecord may omit
-// the call of fn for the records that skip describes.
+// with a bad end. More than 256 MiB of records is rejected with [ErrTooLarge]. If a [Keyed] filter is given,
+// EveryRecord need not call fn for the records that match it.
 func (u *Unpackers) EveryRecord(batch []byte, skip *Keyed, fn func(Record) error) error {
 	return eachRecord(u, batch, fn, skip, true)
 }
@@ -128,7 +127,7 @@ func eachStreamed(h *recordbatch.Header, u *unpacker, skip *Keyed, gapless bool,
 }
 
 // nextRecord returns a record without its length, valid until the next call. A record that does not fit br's buffer is
-// copied to the buffer named long, which grows with the bytes actually read, not with the claimed length.
+// copied to the second buffer, which grows with the bytes actually read, not with the claimed length.
 func nextRecord(br *bufio.Reader, long *bytes.Buffer) ([]byte, error) {
 	size, err := binary.ReadVarint(br)
 	switch {

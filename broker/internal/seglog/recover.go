@@ -48,7 +48,7 @@ type recovery struct {
 	last    int64 // after a clean stop, the base offset of the last segment
 	lastLen int64 // after a clean stop, the size of the last segment
 	from    int64 // where the scan of batch headers begins
-	gone    int   // number of leading segments to remove: they are incomplete and below the log start offset
+	gone    int   // number of leading segments to remove, left by an interrupted deletion
 	checked int64 // bytes of the batches above the recovery point
 	torn    bool  // the log was truncated
 
@@ -106,9 +106,8 @@ func (r *recovery) readMarks() error {
 	if cerr == nil && err == nil && mark[0] >= r.start {
 		r.clean, r.durable, r.last, r.lastLen = true, mark[0], mark[1], mark[2]
 	}
-	// The removal is not synced, so a crash may bring the clean-stop marker back. That is harmless. Either the marker
-	// still describes the same bytes, which are durable and never change, or the length in it does not match the
-	// segment.
+	// The removal is not synced, so a crash may bring the clean-stop marker back. That is harmless: the marker holds
+	// the base offset and length of the last segment, and is ignored if they have changed.
 	if err := l.cfg.FS.Remove(filepath.Join(l.cfg.Dir, cleanName)); err != nil {
 		return fmt.Errorf("remove the clean-stop marker: %w", err)
 	}
@@ -263,9 +262,8 @@ func (r *recovery) meets(base, want int64) bool {
 	return base == want || base > want && base <= r.l.sparse.Load()
 }
 
-// mustHave reports whether any record from offset on was durable and not deleted, so that its absence means damage.
-// Records below the log start offset may be missing: segments are removed one by one, and a crash can bring only some
-// of them back.
+// mustHave reports whether any record at or above offset was durable and not deleted. If so, a log that ends at offset
+// is damaged. Deleted records do not count, because a crash during their removal may leave any of their segments.
 func (r *recovery) mustHave(offset int64) bool {
 	return offset < r.durable && r.start < r.durable
 }

@@ -42,7 +42,7 @@ func (l *Log) Replicate(data []byte, maxEpoch int32, now time.Time) error {
 	return nil
 }
 
-// allowGaps records that the log may have offset gaps, up to the last batch in data that follows a gap.
+// allowGaps looks for offset gaps in data. It durably records that the log may have gaps, up to the last one found.
 func (l *Log) allowGaps(data []byte) error {
 	sparse, next := int64(0), l.end.Load()
 	for {
@@ -98,9 +98,9 @@ func (l *Log) appendCopy(b *Batch, nowMs int64) error {
 	return l.put(s, b, nowMs)
 }
 
-// addFirstOffset adds a transaction's first offset to its marker if the transaction began before the segment s (see
-// marker.go). The leader has added the offset only where its own segments require it, and its segment boundaries differ
-// from ours.
+// addFirstOffset stores a transaction's first offset in its marker if the transaction began before the segment s (see
+// marker.go). The leader does the same, but it may have skipped this marker, because its segment boundaries differ from
+// ours.
 func (l *Log) addFirstOffset(b *Batch, s *segment) {
 	first := l.producers.openSince(b.ProducerID)
 	e, err := parseMarker(&b.Header, b.bytes)

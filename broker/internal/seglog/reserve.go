@@ -4,17 +4,17 @@ package seglog
 
 import "github.com/millrace/millrace/internal/sys/vfs"
 
-// A segment larger than reserveFrom has disk space preallocated after its end, which makes writes to the page cache a
-// fifth faster. The amount is 1/reserveShare of the segment's length, but at least about one reserveUnit and at most
-// reserveMost.
+// Once a segment is larger than reserveFrom, disk space is preallocated after its end, which makes writes to the page
+// cache about 20% faster. Each preallocation is 1/reserveShare of the segment's length, kept roughly between
+// reserveUnit and reserveMost.
 const (
 	reserveFrom  = 8 << 20
 	reserveShare = 8
 	reserveMost  = 8 << 20
 )
 
-// reserveUnit is the largest page size of the page cache, and preallocations are aligned to it. Two preallocations need
-// not be contiguous on disk, and if a page spans both, ext4 reads that page slowly, block by block.
+// reserveUnit is the largest page size of the page cache. Preallocations are aligned to it, so that no page spans two
+// of them. ext4 would read such a page slowly, block by block, if the two are not contiguous on disk.
 const reserveUnit = 2 << 20
 
 // reserve preallocates space for a write that ends at the byte position end, and for later writes. The caller holds

@@ -14,7 +14,7 @@ import (
 
 // A Retention limits the age and size of a log. Negative values mean no limit.
 type Retention struct {
-	Age   time.Duration // retention.ms: both a segment's highest timestamp and its last write must be older
+	Age   time.Duration // retention.ms; a segment expires when its newest timestamp and its last write are this old
 	Bytes int64         // retention.bytes: the oldest segment is removed if at least this much remains without it
 }
 
@@ -142,8 +142,8 @@ func (l *Log) rollAt(end int64) (rolled bool, err error) {
 	return err == nil, err
 }
 
-// RollOlder starts a new active segment if the first record of the current one has reached the given age, as the next
-// append would. The active segment is never compacted, so without this call an idle log would not be.
+// RollOlder starts a new active segment if the first record of the current one has reached the given age. Without this
+// call an idle log would never be compacted, because only appends roll segments and compaction skips the active one.
 func (l *Log) RollOlder(age time.Duration, now time.Time) error {
 	l.mu.Lock()
 	seen := l.active().firstSeen

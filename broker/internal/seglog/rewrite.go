@@ -120,9 +120,9 @@ func (w *rewrite) filter(h *recordbatch.Header, b []byte) ([]byte, error) {
 	return kept, err
 }
 
-// filterMarker is filter for a transaction marker. It keeps the marker while any batch of the transaction remains, and
-// after that for the tombstone lifetime. A consumer may have read the records before they were removed, and still needs
-// the marker.
+// filterMarker is [rewrite.filter] for a transaction marker. It keeps the marker while any batch of the transaction
+// remains, and after that for the tombstone lifetime. The delay is for a consumer that has read the records before they
+// were removed, and still needs the marker.
 func (w *rewrite) filterMarker(h *recordbatch.Header, b []byte) ([]byte, error) {
 	left := w.left[h.ProducerID]
 	delete(w.left, h.ProducerID)
@@ -135,7 +135,7 @@ func (w *rewrite) filterMarker(h *recordbatch.Header, b []byte) ([]byte, error) 
 	return w.repack(h, b, true, nil)
 }
 
-// filterRecords is filter for a data batch. Records of an aborted transaction are dropped.
+// filterRecords is [rewrite.filter] for a data batch. Records of an aborted transaction are dropped.
 func (w *rewrite) filterRecords(h *recordbatch.Header, b []byte, aborted bool) ([]byte, error) {
 	f, err := w.classify(h, b, aborted)
 	if err != nil { // an undecodable batch is kept, as in mapBatch
@@ -170,7 +170,7 @@ type verdict uint8
 
 const (
 	dropped        verdict = iota
-	unreached              // kept, because it is beyond the key map's range
+	unreached              // kept, because it is beyond the mapped range
 	keyedValue             // kept if it is the latest of its key
 	keyedTombstone         // likewise
 )

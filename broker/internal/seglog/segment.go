@@ -290,9 +290,9 @@ func (s *segment) rebuildIndex(cause error) (indexes, error) {
 	return *x, nil
 }
 
-// mergeIndex installs rebuilt indexes in the active segment. The indexer b has built x from the segment's first size
-// bytes. mergeIndex adds the entries that the appender has made meanwhile, for the batches from the relative offset rel
-// on. It returns false if the segment was sealed meanwhile and its indexes were written.
+// mergeIndex installs the indexes x, which b has rebuilt, in the active segment. The arguments size and rel are the
+// byte position and relative offset at which the rebuild stopped. mergeIndex adds the entries of the batches appended
+// since. It returns false if the segment was sealed meanwhile and its indexes were written.
 func (s *segment) mergeIndex(x *indexes, b *indexer, size int64, rel int32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

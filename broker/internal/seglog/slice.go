@@ -20,8 +20,8 @@ type Slice struct {
 	NextOffset int64 // where the next read starts: after the last batch, or after a compacted gap
 }
 
-// longSlice is the length from which a slice that maxBytes limits ends at an index entry, and not at the last batch
-// that fits. Finding that batch would mean reading headers far ahead in the file. The kernel treats such reads as
+// A slice of at least longSlice bytes may end early, at an index entry, rather than at the last batch that fits its
+// size limit. Finding that batch would mean reading headers far ahead in the file. The kernel treats such reads as
 // random access and stops its readahead, which adds 50% to the cost of reading a log that is not in the page cache.
 const longSlice = 64 << 10
 
@@ -115,8 +115,8 @@ func (s *segment) slice(from int64, maxBytes int, limit int64, minOne bool) (_ S
 	return part, true, nil
 }
 
-// extend moves the slice's end to the walker's position. It then adds the batches that end at or before the byte
-// position last and begin below the offset limit.
+// extend moves the slice's end to the walker's position, and then adds further batches within two limits. A batch must
+// end at or before the given byte position, and begin below the given offset.
 func (s *Slice) extend(w *walker, last, limit int64) {
 	s.n, s.NextOffset = w.pos-s.pos, w.want
 	for w.pos < last && w.want < limit {

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/internal/debug/failpoint"
 )
 
-// A swap replaces the segments in the offset range [base, end) with one compacted file. The rename to the .swap name
-// decides the outcome of a crash: recovery undoes the swap before that rename, and completes it afterwards. Each step
-// is durable before the next begins:
+// A swap replaces the segments in the offset range [base, end) with one compacted file, in the four steps below. Each
+// step is durable before the next begins. After a crash, recovery completes the swap if step 2 was done, and otherwise
+// undoes it.
 //
 //  1. The new file is written as <base>.log.cleaned.
 //  2. The new file is renamed to <base>-<end>.swap.
@@ -41,9 +41,9 @@ func parseSwap(name string) (swap, bool) {
 	return swap{base, end}, err1 == nil && err2 == nil && base >= 0 && base < end
 }
 
-// swapIn replaces the segments in old with the segment fresh, which is already written and synced. The argument end is
-// the offset after the old segments. swapIn returns errGone if one of them is no longer in the log. Readers of the old
-// segments continue to read them.
+// swapIn replaces the old segments with a fresh one, which is already written and synced. The argument end is the
+// offset after the old segments. Their readers are not interrupted. swapIn returns errGone if an old segment is no
+// longer in the log.
 func (l *Log) swapIn(fresh *segment, old []*segment, end int64) error {
 	l.meta.Lock()
 	defer l.meta.Unlock()
@@ -115,7 +115,7 @@ func (l *Log) moveIn(fresh *segment, old []*segment, w swap) error {
 	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
-// replace puts the segment fresh into the log's segment list, in place of the segments in old.
+// replace substitutes the fresh segment for the old ones in the log's segment list.
 func (l *Log) replace(fresh *segment, old []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

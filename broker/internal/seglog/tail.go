@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/recordbatch"
 )
 
-// tailBatches is how many of its last batches a segment remembers the positions of. Caught-up followers and consumers
+// tailBatches is the number of recent batches whose positions a segment remembers. Caught-up followers and consumers
 // read only these batches, so their reads need no index lookup.
 const tailBatches = 16
 
@@ -32,9 +32,9 @@ func (s *segment) remember(h *recordbatch.Header, batch []byte, pos int64) {
 	s.tail = append(s.tail, tailBatch{h.BaseOffset, h.NextOffset(), pos, pos + int64(h.Length), place})
 }
 
-// sliceTail is like [segment.slice], but does not read the file. It returns false unless a remembered batch holds the
-// offset from and fits into maxBytes. The offset limit is never above the log end offset, so a batch that is still
-// being appended is not returned.
+// sliceTail is like [segment.slice], but does not read the file. It returns false unless the start offset is in a
+// remembered batch that fits into maxBytes. It never returns a batch that is still being appended, because the argument
+// limit is at most the log end offset.
 func (s *segment) sliceTail(from int64, maxBytes int, limit int64) (Slice, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,9 +55,9 @@ func (s *segment) sliceTail(from int64, maxBytes int, limit int64) (Slice, bool)
 	return part, part.n > 0
 }
 
-// readTail fills p with the bytes at the file position pos, taken from the cache [Recent]. It returns false unless all
-// these bytes are cached. A read within the remembered batches shows that a reader has caught up, so it turns on
-// caching for the next batches.
+// readTail fills p from the cache [Recent] with the bytes at the file position pos. It returns false unless all of them
+// are cached. A read of remembered batches also turns on caching for the next batches, because it shows that a reader
+// has caught up.
 func (s *segment) readTail(p []byte, pos int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

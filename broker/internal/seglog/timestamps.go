@@ -27,7 +27,7 @@ func (l *Log) OffsetForTimestamp(ts, limit int64) (offset, timestamp int64, epoc
 		err := s.findTime(&f)
 		return f.ok, err
 	})
-	if errors.Is(err, ErrOffsetOutOfRange) { // deleted meanwhile: look from the new start on
+	if errors.Is(err, ErrOffsetOutOfRange) { // the records were deleted meanwhile: search again
 		return l.OffsetForTimestamp(ts, limit)
 	}
 	if err != nil {
@@ -39,8 +39,8 @@ func (l *Log) OffsetForTimestamp(ts, limit int64) (offset, timestamp int64, epoc
 	return f.offset, f.timestamp, f.epoch, true, nil
 }
 
-// earlierUpTo returns an offset below which all records are known to be earlier than ts. The result is at most limit.
-// It opens no file.
+// earlierUpTo returns an offset below which all records are known to have timestamps before ts. The result does not
+// exceed the offset limit. It opens no file.
 func (l *Log) earlierUpTo(ts, limit int64) int64 {
 	for _, s := range *l.segs.Load() {
 		s.mu.Lock()

@@ -90,7 +90,7 @@ func (l *Log) OpenTransactions() []OpenTransaction {
 type Aborted struct{ ProducerID, First, Last int64 }
 
 // Aborted lists the aborted transactions that may have records in [from, to), sorted by first offset. Open transactions
-// are not included, so the offset to must not be above [Log.Stable].
+// are not included, so the range must not extend beyond [Log.Stable].
 func (l *Log) Aborted(from, to int64) ([]Aborted, error) {
 	if from >= to || mutant.On(mutant.ForgetAborted) {
 		return nil, nil
@@ -100,7 +100,7 @@ func (l *Log) Aborted(from, to int64) ([]Aborted, error) {
 		if s.base >= to {
 			open, err := s.openAt()
 			if err != nil || open >= to {
-				return true, err // no transaction that ends in this or a later segment began before the offset to
+				return true, err // all transactions that end from here on began after the range
 			}
 		}
 		x, err := s.index()

@@ -21,10 +21,10 @@ type walker struct {
 
 	sparse int64 // compaction may have left gaps below this offset
 
-	window []byte // a buffer with the bytes of the file that start at the position in the field at
-	at     int64
-	span   int64 // how much is read at once
-	alone  bool  // read only the next header, because the batch is probably longer than span
+	window []byte // buffered bytes of the file
+	at     int64  // the file position of window[0]
+	span   int64  // how much is read at once
+	alone  bool   // read only the next header, because the batch is probably longer than span
 }
 
 // The number of bytes that a walker reads at once. A lookup reads several small batches. A scan of a whole file reads
@@ -34,14 +34,14 @@ const (
 	scanWindow   = 256 << 10
 )
 
-// newWalker returns a walker for the bytes of s between the positions pos and end. The argument want is the expected
-// offset of the batch at pos. The caller has acquired s.
+// newWalker returns a walker for the byte range [pos, end) of s. The argument want is the offset that the batch at pos
+// is expected to have. The caller has acquired s.
 func newWalker(s *segment, pos, want, end int64, window int) *walker {
 	return &walker{seg: s, pos: pos, want: want, end: end, sparse: s.log.sparse.Load(), span: int64(window)}
 }
 
-// follows reports whether a batch with the given base offset may come next, if the expected offset is want. Offsets are
-// contiguous, except that compaction may have left gaps below the offset sparse.
+// follows reports whether a batch's base offset fits the offset that was expected. The two must be equal, except in the
+// part of the log where compaction may have left gaps. The last argument is the end of that part.
 func follows(base, want, sparse int64) bool {
 	return base == want || base > want && base < sparse
 }
