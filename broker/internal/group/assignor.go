@@ -8,8 +8,8 @@ import (
 )
 
 // assignorNames lists the assignors of consumer groups, the default first. An assignor computes the target assignment,
-// which members then reach step by step. Stickiness refers to the previous target assignment, not to the partitions
-// that members own at the moment.
+// which members then reach step by step. To be sticky, an assignor stays close to the previous target assignment. It
+// does not know which partitions the members own at the moment.
 var assignorNames = []string{"uniform", "range"}
 
 // A subscriber is a member as an assignor sees it.
@@ -171,9 +171,8 @@ func (u *uniform) homogeneous(subscribers []subscriber) bool {
 	return true
 }
 
-// takeExcess takes partitions from the members that have more than their share, and appends them to the slice free. All
-// members must subscribe to the same topics. All get the same share, and if the partitions do not divide evenly, some
-// members keep one extra.
+// takeExcess takes partitions from the members that have more than an equal share, and appends them to the given slice.
+// If the partitions do not divide evenly, some members keep one extra. All members must subscribe to the same topics.
 func (u *uniform) takeExcess(subscribers []subscriber, topics []topicSize, free []partitionID) []partitionID {
 	total := len(free)
 	for _, n := range u.count {

@@ -221,8 +221,8 @@ func (e heartbeatEvent) beatModern(c *core, g *group) int16 {
 	return errNone
 }
 
-// awaitRejoin starts the timer within which m must rejoin. The rebalance timeout counts from the first time that m is
-// asked to rejoin.
+// awaitRejoin starts the rebalance timeout, within which m must rejoin. A timeout that is already running is not
+// restarted.
 func (c *core) awaitRejoin(g *group, m *consumer) {
 	key := timerKey{timerRejoin, g.id, m.id}
 	if !c.timers.Has(key) {

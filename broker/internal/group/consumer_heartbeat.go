@@ -196,7 +196,7 @@ func (e consumerHeartbeatEvent) checkEpoch(m *consumer) fault {
 	return fault{}
 }
 
-// covers reports whether all partitions in the argument has are assigned to m. It reports false for a nil argument.
+// covers reports whether all the given partitions are assigned to m. It reports false for a nil argument.
 func (m *consumer) covers(has *partitions) bool {
 	if has == nil {
 		return false

@@ -111,8 +111,8 @@ func (g *group) reset() {
 	*g = *fresh
 }
 
-// downgrade turns the consumer group g into a classic group, and leaves out the members whose ids are in the slice
-// leaving. All remaining members must use the classic protocol. downgrade reports whether it converted the group.
+// downgrade turns the consumer group g into a classic group, without the members that are leaving. All remaining
+// members must use the classic protocol. downgrade reports whether it converted the group.
 func (c *core) downgrade(g *group, leaving []string) bool {
 	classic := g.downgraded(leaving)
 	if classic == nil || len(classic.members) > c.cfg.GroupMaxSize || !c.cfg.Migration.downgrades() {

@@ -124,7 +124,7 @@ func addFetched(resp *kmsg.OffsetFetchResponse, f fetched, code int16) {
 // fetchGroups serves v8 and later.
 func (c *Coordinator) fetchGroups(ctx context.Context, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
 	calls := make([]*machine.Call, len(req.Groups))
-	known := make([][]bool, len(req.Groups)) // whether each group's topics existed when the request was resolved
+	known := make([][]bool, len(req.Groups)) // for each group, which of its requested topics exist
 	for i, rg := range req.Groups {
 		e := fetchEvent{group: rg.Group, member: rg.MemberID, epoch: rg.MemberEpoch, all: rg.Topics == nil, stable: req.RequireStable}
 		if req.Version < 9 {

@@ -86,7 +86,7 @@ func (c *Coordinator) txnCommit(req *kmsg.TxnOffsetCommitRequest) commitEvent {
 	return e
 }
 
-// txnCommitted converts the OffsetCommit response done to the TxnOffsetCommit response for req.
+// txnCommitted converts an OffsetCommit response to the TxnOffsetCommit response for req.
 func txnCommitted(req *kmsg.TxnOffsetCommitRequest, done *kmsg.OffsetCommitResponse) *kmsg.TxnOffsetCommitResponse {
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	resp.Version = req.Version

@@ -50,7 +50,7 @@ type group struct {
 	generation   int32
 	abandoned    bool   // a generation ended without assignments, so the members still hold older ones
 	leader       string // member id; "" if none
-	leaderless   bool   // restored from the record of a conversion to classic, which names no leader
+	leaderless   bool   // it was converted from a KIP-848 group, so its stored record names no leader
 
 	members     []*member          // in the order in which they joined
 	byID        map[string]*member // members by id

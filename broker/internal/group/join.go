@@ -246,9 +246,8 @@ func (e joinEvent) replaceStatic(c *core, g *group, m *member, id string, protoc
 	}
 }
 
-// sameSubscription reports whether the metadata in the argument protocols names the same topics that m subscribes to.
-// Only the metadata of consumers can be parsed here. As in Kafka, other protocol types count as unchanged and cause no
-// rebalance.
+// sameSubscription reports whether a joining member's protocols name the same topics that m subscribes to. Only the
+// metadata of consumers can be parsed here. As in Kafka, other protocol types count as unchanged.
 func sameSubscription(g *group, m *member, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if g.protocolType != consumerProtocol {
 		return true

@@ -23,8 +23,8 @@ type kind interface {
 }
 
 // A committer is a kind whose members commit offsets. An empty group of such a kind is deleted when its last offset
-// expires, and becomes a classic group if a classic member joins it. Groups of other kinds stay until they are deleted,
-// and offset requests for them fail with GROUP_ID_NOT_FOUND.
+// expires, and becomes a classic group if a classic member joins it. If a kind is not a committer, its groups stay
+// until a client deletes them, and offset requests for them fail with GROUP_ID_NOT_FOUND.
 type committer interface {
 	// subscription returns the topics whose offsets neither expire nor may be deleted.
 	subscription() map[string]bool

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The records of consumer groups in __consumer_offsets, identified by the version number that begins their key. Next in
-// each key comes the group id, and in the key of a member's record the member id. All values have version 0, which is a
-// flexible version: later Kafka releases only add tagged fields.
+// The records of consumer groups in __consumer_offsets. A key consists of one of these version numbers, the group id
+// and, for a member's record, the member id. All values have version 0, which is a flexible version: later Kafka
+// releases only add tagged fields.
 const (
 	keyEpoch         = 3  // ConsumerGroupMetadata
 	keyPartitionMeta = 4  // ConsumerGroupPartitionMetadata: obsolete since Kafka 4.1, and never written here
@@ -183,7 +183,7 @@ func openValue(value []byte) (*reader, error) {
 	return &reader{kbin.Reader{Src: value[2:]}}, nil
 }
 
-// tags reads the tagged fields of a message. It calls the function field for each, unless that function is nil.
+// tags reads the tagged fields of a message, and passes each to the callback, which may be nil.
 func (r *reader) tags(field func(tag uint32, v *reader)) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()
@@ -306,7 +306,7 @@ func readCurrent(value []byte) (consumerState, error) {
 }
 
 // owned reads partitions, each with the epoch in which it was assigned. Records from before Kafka 4.3 lack these
-// epochs, so their partitions get the argument epoch.
+// epochs, so the given epoch is used for their partitions.
 func (r *reader) owned(epoch int32) owned {
 	var o owned
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {

@@ -24,7 +24,7 @@ type committed struct {
 	metadata    string
 	commitTime  int64  // ms since the Unix epoch
 	expireTime  int64  // ms since the Unix epoch; -1 if the configured retention applies
-	order       uint64 // a counter of writes, so that the latest write wins whichever transaction ends first
+	order       uint64 // counts the writes; the latest write wins, even if its transaction ends first
 }
 
 // A commitEvent is an OffsetCommit request, versions 2-10, whose topics the Coordinator has already resolved.
@@ -234,7 +234,7 @@ type fetchEvent struct {
 	epoch  int32            // that member's epoch; -1 with a nil member skips the check
 	all    bool             // fetch every offset of the group
 	stable bool             // reject offsets that an open transaction may change
-	of     []topicPartition // the partitions to fetch, in order; unused if the field all is set
+	of     []topicPartition // the partitions to fetch, in order, unless all offsets are fetched
 }
 
 // fetched is the result for one partition. found is false if it has no committed offset.
@@ -388,10 +388,10 @@ func (c *core) expireOffsets() {
 	}
 }
 
-// expired reports whether the offset o has expired. In an empty classic group, retention counts from when the last
-// member left. It counts from the time of the commit if the group only has offsets. It also counts from the commit if
-// no member subscribes to the topic, provided that the group is stable or is not a classic group. Other offsets do not
-// expire.
+// expired reports whether the offset o has expired. In a classic group whose members have all left, retention counts
+// from when the last one left. In a group that never had members, it counts from the commit. In any other group, only
+// the offsets of unsubscribed topics expire, also counting from the commit. Nothing expires while a classic group
+// rebalances.
 func (c *core) expired(g *group, o committed, unsubscribed bool) bool {
 	var from int64
 	switch {

@@ -4,8 +4,8 @@ package group
 
 import "time"
 
-// rebalanceOrComplete begins a rebalance. If one is already in its join phase, it ends that phase once all members have
-// joined.
+// rebalanceOrComplete begins a rebalance. If a rebalance is already in its join phase, it instead ends that phase,
+// provided that all members have joined.
 func (c *core) rebalanceOrComplete(g *group, reason string) {
 	if g.state == statePreparing {
 		c.maybeCompleteJoin(g)

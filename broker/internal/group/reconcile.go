@@ -4,9 +4,9 @@ package group
 
 import "slices"
 
-// reconcile moves a member of a consumer group as far towards its target assignment as is possible now. The argument
-// has lists the partitions that the member reports as owned, and is nil if the member sent no list. A subscription
-// change takes effect at once, even while the member is still revoking partitions.
+// reconcile moves a member of a consumer group as far towards its target assignment as is possible now. It is given the
+// partitions that the member reports as owned, or nil if the member sent no list. A subscription change takes effect at
+// once, even while the member is still revoking partitions.
 //
 // A member gets a partition only when no other member owns it or has yet to revoke it. A partition that is taken away
 // stays in the member's revoking set until the member confirms the revocation. Until then the member keeps its epoch.
@@ -45,8 +45,8 @@ func (c *core) timeRevocation(g *group, m *consumer) {
 	c.timers.Cancel(key)
 }
 
-// holds reports whether a member may still own a partition in o. The argument has lists the partitions that the member
-// reports as owned. If it is nil, the result is true.
+// holds reports whether a member may still own a partition in o, given the partitions that it reports as owned. If the
+// member sent no list (nil), the result is true.
 func (m *consumer) holds(o owned, has *partitions) bool {
 	if has == nil {
 		return true

@@ -39,7 +39,7 @@ func (d *deletions) add(topic string) {
 	d.topics[topic]++
 }
 
-// done removes topics from d, except a topic that has been deleted again in the meantime.
+// done removes handled deletions from d. It keeps a topic that has been deleted again in the meantime.
 func (d *deletions) done(topics map[string]int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

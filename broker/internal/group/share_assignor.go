@@ -19,7 +19,7 @@ type pool struct {
 	partitions []partitionID
 
 	needed   map[partitionID]int    // number of readers that each partition still needs
-	assigned []map[partitionID]bool // the partitions of each member, in the order of the field members
+	assigned []map[partitionID]bool // the partitions of each member; indexed like pool.members
 }
 
 // newTargets returns the partitions of each member.
@@ -63,7 +63,7 @@ func (s *shareGroup) pools(topics *Topics) map[string]*pool {
 	return pools
 }
 
-// assign gives every partition its readers. The function had returns a member's previous target assignment.
+// assign gives every partition its readers. The callback returns a member's previous target assignment.
 func (p *pool) assign(had func(member string) partitions) {
 	readers := (len(p.members) + len(p.partitions) - 1) / len(p.partitions)
 	p.needed = make(map[partitionID]int, len(p.partitions))

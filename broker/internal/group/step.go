@@ -59,13 +59,12 @@ type effects struct {
 	deadline time.Time // when to call step again even without an event; zero means never
 }
 
-// A reply is a response that waits for the log. It is sent once the log has committed the record whose number is in the
-// field after.
+// A reply is a response that is held back until the record with the number reply.after is committed.
 type reply struct {
 	token token
 	body  any
 	after uint64
-	group *group // the group whose records body depends on; nil means all groups
+	group *group // body depends on this group's records; nil means all groups
 }
 
 // A note is a line for the log of the broker.

@@ -22,7 +22,7 @@ import (
 // (streams_reconcile.go).
 type streamsGroup struct {
 	epoch           int32
-	basis           streamsBasis // the values at the start of the current epoch
+	basis           streamsBasis // as of the start of the current epoch
 	assignmentEpoch int32        // epoch of the targets; less than epoch if they are out of date
 	assignmentTime  int64        // when the targets were computed, ms since the Unix epoch
 	topology        *tasks.Topology
@@ -33,11 +33,11 @@ type streamsGroup struct {
 	// The remaining fields are not stored in the log.
 	statics  map[string]*streamsMember     // by instance id
 	holders  map[tasks.ID][]*streamsMember // members that own each task in any role, or have yet to revoke it
-	layout   *tasks.Layout                 // the topology, resolved against the topics in the field seen
-	hash     int64                         // hash of the topology's topics, as the field seen describes them
-	seen     *Topics
-	shutdown string    // the member that requested an application shutdown
-	nextAsk  time.Time // until then no member is asked for the description
+	layout   *tasks.Layout                 // the topology, resolved against the snapshot below
+	hash     int64                         // hash of the topology's topics in that snapshot
+	seen     *Topics                       // the latest snapshot of all topics that the group has used
+	shutdown string                        // the member that requested an application shutdown
+	nextAsk  time.Time                     // until then no member is asked for the description
 
 	endpointEpoch int32
 	endpoints     []endpointPartitions // cached for endpointEpoch; nil until a member needs them
@@ -139,8 +139,8 @@ func (s *streamsGroup) stateName() string {
 
 func (s *streamsGroup) loaded(c *core, g *group) {
 	s.layOut(c.topics)
-	// Members remember an endpoint epoch from before the restart. Start from the time, so that a new epoch does not
-	// repeat an old one.
+	// Members remember an endpoint epoch from before the restart. Derive the new epoch from the clock, so that it does
+	// not repeat an old one.
 	s.endpointEpoch = int32(c.nowMs() & math.MaxInt32)
 	session := c.cfg.Streams(g.id).SessionTimeout
 	for _, id := range s.ids() {

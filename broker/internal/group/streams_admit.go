@@ -53,8 +53,8 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) fault {
 	return fault{}
 }
 
-// admitJoin rejects a member that cannot join s. It returns the sender's existing member, the static member that the
-// sender replaces, or nil.
+// admitJoin checks that the sender may join s. It returns the member whose place the sender takes: either the sender
+// itself, if it rejoins, or a static member with the same instance id. For a new member it returns nil.
 func (e streamsHeartbeatEvent) admitJoin(c *core, s *streamsGroup, cfg conf.Streams) (*streamsMember, fault) {
 	req := e.req
 	old := s.members[req.MemberID]

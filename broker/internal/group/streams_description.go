@@ -87,8 +87,8 @@ func (e streamsDescriptionEvent) check(s *streamsGroup) fault {
 	return fault{}
 }
 
-// storeTopology emits the record of a validated topology and then decodes that record to get the topology to keep in
-// memory. It does not keep the structs of the request, because they may carry unknown tagged fields of any size.
+// storeTopology emits r, the record of a validated topology. The topology that stays in memory is decoded from r,
+// because the request's own structs may carry unknown tagged fields of any size.
 func (s *streamsGroup) storeTopology(c *core, g *group, r Record) {
 	c.emit(g, r)
 	s.topology, s.description, _ = readStreamsTopology(r.Value)

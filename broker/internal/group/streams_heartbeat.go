@@ -89,7 +89,7 @@ func (s *streamsGroup) setTopology(c *core, g *group, t *tasks.Topology) {
 	s.layOut(c.topics)
 }
 
-// replaceStatic gives m the tasks of the static member named old, which has stopped.
+// replaceStatic gives m the tasks of the old static member, which has stopped.
 func (s *streamsGroup) replaceStatic(c *core, g *group, old, m *streamsMember) {
 	state, target := old.streamsState, s.targets[old.id]
 	s.dropMember(c, g, old)

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/broker/internal/group/tasks"
 )
 
-// reconcile moves m one step towards its target assignment, through the states of [memberState]. The argument owned
-// holds the tasks that m reports as running, or nil if m sent no list. A member first revokes tasks. It gets new tasks
-// and the new epoch after it has confirmed the revocation.
+// reconcile moves m one step towards its target assignment, through the states of [memberState]. It is given the tasks
+// that m reports as running, or nil if m sent no list. A member first revokes tasks. It gets new tasks and the new
+// epoch after it has confirmed the revocation.
 func (s *streamsGroup) reconcile(c *core, g *group, m *streamsMember, owned tasks.Set) {
 	if m.state == memberStable && m.epoch == s.assignmentEpoch || !m.released(owned) {
 		return
@@ -24,8 +24,7 @@ func (s *streamsGroup) reconcile(c *core, g *group, m *streamsMember, owned task
 	}
 }
 
-// released reports whether a member has given up all tasks in st.revoking. The argument owned holds the tasks that it
-// reports as running.
+// released reports whether a member has given up all tasks in st.revoking, given the tasks that it reports as running.
 func (st *streamsState) released(owned tasks.Set) bool {
 	for id := range st.revoking {
 		if owned == nil || owned[id] == tasks.Active || owned[id] != tasks.None && st.assigned[id] == tasks.None {
@@ -51,7 +50,7 @@ func (st *streamsState) withRevocations(target tasks.Set) streamsState {
 		case want == tasks.None:
 			next.revoking[id] = role
 		case want == tasks.Active:
-			next.assigned[id] = role // grant promotes the standby or warm-up task later
+			next.assigned[id] = role // [streamsGroup.grant] promotes a standby or warm-up task later
 		case role == tasks.Active:
 			next.assigned[id], next.revoking[id] = want, role
 		default:
@@ -61,8 +60,8 @@ func (st *streamsState) withRevocations(target tasks.Set) streamsState {
 	return next
 }
 
-// grant updates next, which is the upcoming state of m. It sets the epoch of the target assignment, and adds the
-// target's tasks that are free (see isFree).
+// grant updates the upcoming state of m. It advances the state to the epoch of the target assignment, and adds those of
+// the target's tasks that are free (see isFree).
 func (s *streamsGroup) grant(m *streamsMember, next *streamsState) {
 	for id := range next.revoking {
 		delete(next.since, id)
@@ -112,8 +111,8 @@ func (m *streamsMember) timeRevocation(c *core, g *group) {
 	}
 }
 
-// covers reports whether the state st allows all tasks in the argument owned. If so, a member that runs these tasks and
-// has missed a response may continue.
+// covers reports whether st allows a member to run all the given tasks. If so, a member that runs these tasks may
+// continue even though it has missed a response.
 func (st *streamsState) covers(owned tasks.Set) bool {
 	for id, role := range owned {
 		if _, active := st.since[id]; !st.holds(id) || role == tasks.Active && !active {

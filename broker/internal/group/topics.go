@@ -58,7 +58,7 @@ func (t *Topics) matching(re *regexp.Regexp, sees Sight) []string {
 // both Kafka and Go.
 func compileSubscription(expr string) (*regexp.Regexp, error) {
 	if _, err := regexp.Compile(expr); err != nil {
-		return nil, err // checked first, because the parentheses below could hide an error
+		return nil, err // compile it alone first, because the parentheses below could hide an error
 	}
 	return regexp.Compile(`\A(?:` + expr + `)\z`)
 }

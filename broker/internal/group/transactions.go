@@ -16,8 +16,8 @@ type transactions struct {
 	open    map[int64]*transaction // by producer id
 	waiting map[groupPartition]int // number of open transactions with an offset for each partition
 	count   uint64                 // number of transaction markers applied so far
-	ended   map[int64]uint64       // by producer id: the value of count at the producer's last marker
-	floor   uint64                 // the value of count when the map ended was last cleared
+	ended   map[int64]uint64       // by producer id: the number of the producer's last marker
+	floor   uint64                 // replaces the numbers that were lost when that map was last cleared
 }
 
 // A transaction is the open transaction of a producer.

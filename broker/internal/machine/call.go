@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// The protocol error codes that a machine returns without consulting its core.
+// The protocol error codes that a [Machine] returns when it cannot serve a request.
 const (
 	CodeLoading        int16 = 14 // COORDINATOR_LOAD_IN_PROGRESS
 	CodeNotAvailable   int16 = 15 // COORDINATOR_NOT_AVAILABLE
@@ -81,8 +81,8 @@ func (ms *Machines) Len() int32 { return int32(len(ms.all)) }
 // PartitionFor returns the partition that holds the state for id.
 func (ms *Machines) PartitionFor(id string) int32 { return PartitionFor(id, ms.Len()) }
 
-// Ask sends a request to the machine of a partition. The machine calls the function event with a token that identifies
-// the request, and passes the resulting event to its state machine (its [Core]).
+// Ask sends a request to the machine of a partition. The last argument builds the request's input for the state machine
+// (the [Core]). The machine calls it with the token that identifies the request.
 func (ms *Machines) Ask(ctx context.Context, partition int32, event func(Token) Event) *Call {
 	m := ms.all[partition]
 	q := &Call{machine: m, event: event, work: metrics.WorkOf(ctx), answer: make(chan Answer, 1)} // the loop never waits for a caller

@@ -11,7 +11,7 @@ import (
 // A Token identifies a request that waits for its reply. 0 means no request.
 type Token uint64
 
-// An Event is an input to a core. Each core defines its own event types.
+// An Event is an input to a state machine (a [Core]). Each core defines its own event types.
 type Event any
 
 // A Core is a state machine. It belongs to one goroutine at a time, which calls Replay for each entry of the log, then
@@ -26,8 +26,8 @@ type Core interface {
 	Step(now time.Time, ev Event) Effects
 }
 
-// Effects is the output of one call of Loaded or Step, which the machine carries out. A core numbers its records
-// consecutively, so that replies can wait for them.
+// Effects is the output of one call of Loaded or Step. The [Machine] that drives the core carries the effects out. A
+// core numbers its records consecutively, so that a reply can wait for a record.
 type Effects struct {
 	Records  []Record  // records to append, in order; the last one has the number Seq
 	Replies  []Reply   // in the order in which they were given
@@ -36,7 +36,7 @@ type Effects struct {
 	Deadline time.Time // when to call Step again even without an event; zero means never
 }
 
-// A Reply is the response to a request. It is sent once the log has committed the record whose number is in After.
+// A Reply is the response to a request. It is sent once the record with the number Reply.After is committed.
 type Reply struct {
 	Token Token // the request; 0 means that Body is a [Task] to start
 	Body  any

@@ -21,9 +21,9 @@ var ErrPassedOver = errors.New("unknown entry")
 // A Log is an internal topic. Calls to Append and Replay never overlap for one partition, but do for different
 // partitions.
 type Log interface {
-	// Append writes recs in order and returns once they are below the high watermark. After an error the records may or
-	// may not be in the log, but that does not change afterwards, and a later Replay shows which it is. Append retains
-	// neither recs nor their bytes.
+	// Append writes recs in order and returns once they are below the high watermark. After an error, the records may
+	// or may not be in the log. The outcome is final, though, and a later Replay reveals it. Append retains neither
+	// recs nor their bytes.
 	Append(ctx context.Context, partition int32, recs []Record) error
 
 	// Replay calls fn with every entry of a partition, in order, from the start of the log to its end. The bytes of an
@@ -35,8 +35,8 @@ type Log interface {
 // leads its partition.
 type Shared interface {
 	// Term returns the log for this broker's current leadership term of a partition, or nil if the broker is not the
-	// leader. The channel named over is closed when leadership changes. If a call on the log fails because the term has
-	// ended, the call does not return until its context is canceled.
+	// leader. The channel is closed when leadership changes. A call on the log that fails because the term has ended
+	// blocks until its context is canceled.
 	Term(partition int32) (log Log, over <-chan struct{})
 }
 
@@ -63,7 +63,7 @@ var reloadBackoff = backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * 
 // log that cannot be written is not read over and over.
 //
 // While an append is in flight, the machine keeps passing events to the core, and collects the resulting records for
-// the next append (group commit). Only the number of waiting requests limits how many records collect.
+// the next append (group commit). The number of waiting requests is the only bound on that backlog.
 type Machine struct {
 	cfg Config
 	log *slog.Logger
@@ -81,7 +81,7 @@ type Machine struct {
 	waiting   map[Token]*Call
 	held      []Reply  // replies that wait until their records are committed
 	pending   []Record // records that wait for an append
-	steps     []int    // the number of pending records of each step; a step is appended as a unit
+	steps     []int    // for each call of Core.Step, how many pending records it emitted
 	next      uint64   // sequence number of the first pending record
 	committed uint64   // sequence number of the last record below the high watermark
 	busy      bool     // an append is in flight
@@ -134,8 +134,7 @@ func (m *Machine) run(ctx context.Context) {
 	m.rejectAll(CodeNotAvailable)
 }
 
-// runTerm serves one leadership term, until the channel named over is closed or ctx ends. It leaves the machine without
-// a core.
+// runTerm serves one leadership term, until the channel is closed or ctx ends. It then discards the core.
 func (m *Machine) runTerm(ctx context.Context, over <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer m.endTerm()

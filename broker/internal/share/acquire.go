@@ -18,8 +18,8 @@ import (
 // An Acquired is a range of records that a member has locked.
 type Acquired = kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
 
-// maxTake is the maximum number of records of one batch that are locked at once. Batches are normally locked whole,
-// even beyond the limit on in-flight records. Without this cap, the stored state of a window could exceed 1 MB.
+// maxTake limits how many records of one batch are locked at once, to keep the stored state of a window under 1 MB. A
+// smaller batch is normally locked whole, even if that exceeds the group's limit on in-flight records.
 const maxTake = 20_000
 
 // blocked is the result of [window.next] if no record can be handed out until others are acknowledged.
@@ -42,7 +42,7 @@ func (w *window) next(cfg *conf.Share) int64 {
 type claim struct {
 	member    string
 	records   int64 // how many it wants
-	exact     bool  // never exceed the field records, even if that splits a batch (KIP-1206)
+	exact     bool  // never give it more than that, even if this splits a batch (KIP-1206)
 	batchSize int64 // preferred length of an acquired range in the response
 }
 
@@ -130,8 +130,8 @@ func (a *acquisition) takeBatch(b seglog.Placed) bool {
 	return w.end() >= b.End
 }
 
-// take locks up to n records, starting at the offset first, and returns how many it locked. The argument was is their
-// current status.
+// take locks up to n records from the given offset on, and returns how many it locked. The last argument is the status
+// that the records have now.
 func (a *acquisition) take(first, n int64, was status) int64 {
 	if !a.admits(was) {
 		return 0

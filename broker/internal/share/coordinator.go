@@ -62,8 +62,7 @@ func (t ctxLock) lock(ctx context.Context) bool {
 
 func (t ctxLock) unlock() { <-t }
 
-// New returns a coordinator without share partitions. A share partition is the delivery state of one group in one topic
-// partition. It has no goroutine and no topic until a group needs them.
+// New returns a coordinator that has no goroutine and no topic until a group needs them.
 func New(cfg Config) *Coordinator {
 	c := &Coordinator{cfg: cfg, opening: newCtxLock(), byGroup: make(map[string]*groupSessions)}
 	for i := range c.joinLocks {
@@ -72,8 +71,8 @@ func New(cfg Config) *Coordinator {
 	return c
 }
 
-// Open starts loading the share partitions; repeated calls do nothing. If the state topic exists, Open must be called
-// before any other method.
+// Open starts loading the share partitions, each of which is the delivery state of one group in one topic partition.
+// Repeated calls do nothing. If the state topic exists, Open must be called before any other method.
 func (c *Coordinator) Open(ctx context.Context) error {
 	if !c.opening.lock(ctx) {
 		return ctx.Err()

@@ -50,7 +50,7 @@ type host interface {
 	leaderEpoch(p Partition) (epoch int32, ok bool)
 	// epochEnd returns the end offset of a leader epoch in a partition.
 	epochEnd(p Partition, epoch int32) int64
-	// changed is called after a queue has changed. If the argument offers is set, waiting fetches may now get records.
+	// changed is called after a queue has changed. The last argument is true if waiting fetches may now get records.
 	changed(group string, t tally, offers bool)
 	// writeDeadLetters reports false if ctx ends before the dead letters are written.
 	writeDeadLetters(ctx context.Context, k key, runs []run) bool
@@ -70,7 +70,7 @@ type core struct {
 
 func newCore(h host) *core { return &core{host: h, groups: make(map[string]map[Partition]*queue)} }
 
-// An event is the type of all events of a core.
+// An event is an input to a core: a function that runs on it.
 type event func(*core)
 
 // Replay implements [machine.Core].
@@ -237,7 +237,7 @@ func (c *core) subscribe(group string, topic [16]byte, partitions int32) {
 	}
 }
 
-// drop deletes the share partitions of a group for which the function unwanted reports true, and returns their topics.
+// drop deletes the share partitions of a group that satisfy the predicate, and returns their topics.
 func (c *core) drop(group string, unwanted func(Partition) bool) map[[16]byte]bool {
 	dropped := make(map[[16]byte]bool)
 	for _, q := range c.queues(group) {

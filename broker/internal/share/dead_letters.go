@@ -30,8 +30,8 @@ const (
 	letterBatchBytes  = 1 << 20
 )
 
-// writeDeadLetters writes a dead letter (KIP-1191) for each record in the offset ranges named runs, at least once. If
-// the topic is unusable, the dead letters are dropped, as in Kafka, so that the group does not stall.
+// writeDeadLetters writes a dead letter (KIP-1191) for each record in the given offset ranges, at least once. If the
+// topic is unusable, the dead letters are dropped, as in Kafka, so that the group does not stall.
 func (c *Coordinator) writeDeadLetters(ctx context.Context, k key, runs []run) bool {
 	p := deadLetterWriter{c: c, key: k}
 	for {
@@ -102,8 +102,7 @@ func (p *deadLetterWriter) write(ctx context.Context, runs []run) (err error) {
 	return p.to.Secure(ctx, p.to.Log.LogEndOffset()) // they must be durable before the records are marked done
 }
 
-// originals yields the records of the batches that overlap the offset ranges named runs, as far as they can still be
-// read.
+// originals yields the records of the batches that overlap the given offset ranges. It skips unreadable records.
 func originals(log *seglog.Log, runs []run) iter.Seq[seglog.Record] {
 	return func(yield func(seglog.Record) bool) {
 		at := log.LogStartOffset()
@@ -119,7 +118,7 @@ func originals(log *seglog.Log, runs []run) iter.Seq[seglog.Record] {
 					}
 					return nil
 				})
-				// Other errors are ignored, because they may be the reason why the records were rejected.
+				// Ignore decoding errors: they may be the very reason why the consumer rejected these records.
 				if errors.Is(err, errStopIteration) {
 					return
 				}

@@ -92,7 +92,7 @@ func (f *fetchCall) findSources() {
 		}
 	}
 	f.c.update(f.session, nil, missing)
-	if f.Epoch == openingEpoch { // later responses list only partitions with records or errors
+	if f.Epoch == openingEpoch { // only a session's first response lists all partitions
 		for _, p := range all {
 			f.result(p)
 		}

@@ -22,8 +22,7 @@ type progress struct {
 	locked     int64
 }
 
-// progress returns the progress of a group in all its partitions, sorted. It must run on the goroutine of the state
-// machine core.
+// progress returns the progress of a group in all its partitions, sorted. It must run on the state machine's goroutine.
 func (c *Coordinator) progress(core *core, group string) (all []progress) {
 	for _, q := range core.queues(group) {
 		part, err := c.find(q.Partition)

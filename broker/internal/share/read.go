@@ -21,7 +21,7 @@ type position struct {
 	inFlight int64 // the offset after the records in flight
 }
 
-// unassigned is the next offset of a partition that the group has never been assigned.
+// unassigned is the value of position.next for a partition that was never assigned to the group.
 const unassigned = -2
 
 // resolvePositions returns the position in each partition that the fetch reads. It first chooses a start offset for the

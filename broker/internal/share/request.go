@@ -116,7 +116,7 @@ func (a *call) acknowledge(ctx context.Context) {
 	if len(valid) == 0 {
 		return
 	}
-	// A client may disconnect right after its last acknowledgement.
+	// Ignore cancellation, because a client may disconnect right after its last acknowledgement.
 	errs, err := ask(context.WithoutCancel(ctx), a.c, a.Group, func(c *core) ([]error, uint64) {
 		errs := make([]error, len(valid))
 		for i, p := range valid {

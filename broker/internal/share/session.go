@@ -24,13 +24,13 @@ const (
 
 // groupSessions holds the share sessions of one group.
 type groupSessions struct {
-	// reading is held by a fetch from the time it looks up the group's positions until it has locked its records. So
-	// two fetches do not read the log for the same records.
+	// This mutex keeps two fetches from reading the same records from the log. A fetch holds it from the lookup of the
+	// group's positions until it has acquired its records.
 	reading ctxLock
 
 	// Guarded by the coordinator's mu:
 	sessions map[string]*session // by member
-	cfg      *conf.Share         // slow to build, so it is cached until the next two fields change
+	cfg      *conf.Share         // cached, and rebuilt when one of the next two fields changes
 	set      map[string]string   // the group's own configs
 	letters  bool                // dead-letter topics are switched on
 }

@@ -51,9 +51,9 @@ func (r *run) len() int64 { return r.end - r.first }
 // unset is the start offset of a window from which nobody has fetched yet.
 const unset = -1
 
-// A window holds the records of a partition that a group has in flight, as a list of runs. All records before the
-// offset start are done, and no record after the last run has been delivered. The owner must call the method compact
-// after any change.
+// A window holds the records of a partition that a group has in flight, as a list of runs. The records before the first
+// run are done, and those after the last run have not been delivered. The owner must call [window.compact] after any
+// change.
 type window struct {
 	start int64
 	runs  []run // contiguous, beginning at the offset start
@@ -153,7 +153,7 @@ func (w *window) dropFrom(logEnd int64) {
 
 func (w *window) finish(r *run) { r.status, w.dirty = status{state: done}, true }
 
-// giveUp ends the delivery of r for good. The argument why is the state rejected or the state exhausted.
+// giveUp ends the delivery of r for good. The argument why is the resulting state: rejected or exhausted.
 func (w *window) giveUp(r *run, why state, cfg *conf.Share) {
 	r.status, w.dirty = status{state: why, deliveries: r.deliveries}, true
 	if cfg.DeadLetterTopic == "" {
@@ -170,7 +170,7 @@ func (w *window) release(r *run, cfg *conf.Share) {
 	}
 }
 
-// expire releases the locked records for which the function ended reports true.
+// expire releases the locked records that satisfy the predicate.
 func (w *window) expire(cfg *conf.Share, ended func(*run) bool) {
 	for i := range w.runs {
 		if r := &w.runs[i]; r.state == acquired && ended(r) {

@@ -31,7 +31,7 @@ const leaderTimeout = 15 * time.Second
 var leaderBackoff = backoff.Exponential{First: loadPause, Max: 200 * time.Millisecond}
 
 // HandleCalls registers the handlers for the transaction calls of other brokers. Each handler first waits until this
-// broker's metadata is as new as the caller's, so a topic that is unknown after that has been deleted.
+// broker's metadata is as new as the caller's. If a topic is still unknown then, it has been deleted.
 func (ts *Transactions) HandleCalls() {
 	l := ts.logs
 	mesh.Handle(l.Cluster.Mesh, callWork, func(ctx context.Context, w txnWork) ([]int64, error) {
@@ -127,8 +127,8 @@ func (l *txnLogs) atLeader(ctx context.Context, leader int32, w txnWork, indexes
 // workAt runs w on one broker.
 //
 // A call that has timed out may still arrive after its retry has succeeded, and its marker could then end the
-// producer's next transaction. Usually [txn.Place.Before] prevents that. If a place has no such offset, workAt first
-// fetches tickets and sends them with the marker.
+// producer's next transaction. Usually the offset in [txn.Place.Before] prevents that. If the offset is not set, workAt
+// first fetches a [ticket] for each partition and sends the tickets with the marker.
 func (l *txnLogs) workAt(ctx context.Context, node int32, w txnWork) (_ []int64, err error) {
 	if node == l.NodeID {
 		return l.work(ctx, w)

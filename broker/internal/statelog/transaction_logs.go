@@ -31,8 +31,8 @@ var _ txn.Logs = (*txnLogs)(nil)
 type txnWork struct {
 	Places []txn.Place
 	Marker *txn.Marker `json:",omitempty"` // the marker to write; nil: only make the logs durable
-	// Tickets is empty, or has the result of [txnLogs.tickets] for each place. A ticket prevents the marker from being
-	// written after a later marker.
+	// Tickets is empty, or has one result of [txnLogs.tickets] per place. With a ticket, a delayed marker is not
+	// written if the partition has received a newer marker in the meantime.
 	Tickets []ticket `json:",omitempty"`
 	Known   int64    // the coordinator's metadata offset, which the receiver must have reached
 }

@@ -122,7 +122,7 @@ type Addition struct {
 	Partitions []txn.Partition
 	Version    int16
 	Verify     bool
-	Known      int64 // in a call to another broker: offset of the caller's metadata
+	Known      int64 // the caller's metadata offset, which the receiving broker must reach first
 }
 
 // Add calls [txn.Coordinator.Add] on this broker. It returns an error code for each partition.

@@ -27,7 +27,7 @@ type core struct {
 	seq    uint64    // records emitted so far
 
 	restoring       int     // the number of transactions from before the restart that still need markers
-	recoveryWaiters []token // requests that wait until the field restoring is 0
+	recoveryWaiters []token // requests that wait until no such transaction is left
 
 	fx effects // effects of the current step
 }
@@ -46,7 +46,7 @@ type request interface {
 // A token identifies a request that waits for its reply.
 type token = machine.Token
 
-// effects is the output of a step, which the machine carries out.
+// effects is the output of a step. Package machine, which drives the core, carries the effects out.
 type effects struct {
 	records  []machine.Record
 	replies  []machine.Reply
@@ -55,8 +55,8 @@ type effects struct {
 	deadline time.Time
 }
 
-// A job is I/O on the logs of a transaction's partitions: see [Coordinator.do]. It begins once the state log has
-// committed the record whose number is in the field after.
+// A job is I/O on the partitions of a transaction: see [Coordinator.do]. It begins once the state record with the
+// number job.after is committed.
 type job struct {
 	id     string
 	of     *ending // the commit or abort; nil when rewriting the markers of an earlier commit

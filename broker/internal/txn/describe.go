@@ -69,8 +69,8 @@ func (e listEvent) apply(c *core) {
 	c.reply(nil, e.token, list)
 }
 
-// An ownsEvent lists the open transactions that were found in the logs of topics. It asks which of them this state
-// machine knows as open or ending. Its reply lists their indexes.
+// An ownsEvent carries the open transactions that were found in the partitions' logs. Its reply has the indexes of
+// those that this state machine also knows as open or ending.
 type ownsEvent struct {
 	token token
 	found []Open

@@ -104,8 +104,8 @@ func (c *core) end(t *transaction, e endEvent) {
 	c.fx.jobs = append(c.fx.jobs, job{id: t.id, of: t.ending, flush: flush})
 }
 
-// abort aborts the open transaction of t on the coordinator's initiative and fences its owner. If keep is set, the
-// owner may still continue by calling InitProducerId with its old epoch.
+// abort aborts the open transaction of t on the coordinator's initiative, and fences its owner. If the argument keep is
+// set, the fenced producer may recover by calling InitProducerId with its old epoch.
 func (c *core) abort(t *transaction, keep bool) {
 	t.ending = &ending{by: producer{t.owner.id, t.owner.epoch}}
 	if t.owner.epoch < math.MaxInt16 {

@@ -98,7 +98,7 @@ func (c *Coordinator) Add(ctx context.Context, id string, producerID int64, epoc
 	return a.Body.([]int16)
 }
 
-// DescribeTransactions describes ids, each with an error of its own.
+// DescribeTransactions describes transactional ids. Each id gets its own error code.
 func (c *Coordinator) DescribeTransactions(ctx context.Context, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{}
@@ -159,7 +159,7 @@ func (c *Coordinator) list(ctx context.Context, e listEvent, resp *kmsg.ListTran
 	calls := make([]*machine.Call, c.machines.Len())
 	for p := range c.machines.Len() {
 		calls[p] = c.machines.Ask(ctx, p, func(t token) machine.Event {
-			e := e // each machine calls this on its own goroutine
+			e := e // copy it, because the machines run this function concurrently
 			e.token = t
 			return e
 		})

@@ -54,7 +54,7 @@ type transaction struct {
 	owner    producer // the producer that may use the id
 	previous producer // the previous owner, if the client may not know of the change yet; else noProducer
 	synced   producer // the owner as last synced to disk
-	next     int64    // the producer id that takes over once the transaction has ended; -1 if unchanged
+	next     int64    // the owner's new producer id, once this transaction has ended; -1 if none
 	timeout  time.Duration
 	version  int16 // the client's transaction version; 2 has an epoch per transaction
 
@@ -63,7 +63,7 @@ type transaction struct {
 	started    int64 // ms since the Unix epoch; -1 before the first transaction
 	updated    int64 // ms since the Unix epoch
 
-	ends      []int64       // in PrepareCommit: the end offset of each partition, in sorted order
+	ends      []int64       // in PrepareCommit: each partition's end offset, sorted by partition
 	unsettled *markedCommit // the last commit, if its markers may not be on the disk yet
 
 	restoring bool // the markers of the last commit are being written again after a restart

@@ -74,13 +74,13 @@ type thread struct {
 	*Member
 	process *process
 	next    Set
-	active  int // number of tasks whose home (see task.home) is this thread
+	active  int // number of tasks that are active here once the group is balanced
 	copies  int // number of those tasks that are stateful, plus the thread's standby tasks
 }
 
 type process struct {
 	threads []*thread
-	active  int // sum of the field active over the threads
+	active  int // total of thread.active
 }
 
 type task struct {
@@ -197,8 +197,7 @@ func (t *task) previousOwner(role Role) *thread {
 	return nil
 }
 
-// least returns the smallest thread, as ordered by compare, among those for which the predicate named fits is true. It
-// returns nil if there is none. In a tie the first thread wins.
+// least returns the smallest thread that satisfies the predicate, or nil. In a tie the first thread wins.
 func least(threads []*thread, fits func(*thread) bool, compare func(a, b *thread) int) (best *thread) {
 	for _, th := range threads {
 		if (best == nil || compare(th, best) < 0) && fits(th) {

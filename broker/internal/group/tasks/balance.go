@@ -31,9 +31,8 @@ func (a *assignment) balance(tasks []*task, total int) {
 	}
 }
 
-// byKeepPriority sorts tasks so that those that an overloaded thread should give up come last. A thread should give up
-// a task if a less busy process has state for it. Ties are sorted by partition, so that a thread gives up some tasks of
-// each subtopology.
+// byKeepPriority sorts tasks so that an overloaded thread gives up the last ones. A task comes last if a less busy
+// process has state for it. Ties are sorted by partition, so that a thread gives up some tasks of each subtopology.
 func byKeepPriority(tasks []*task) []*task {
 	had := make(map[*thread]int)
 	for _, t := range tasks {

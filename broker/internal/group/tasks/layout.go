@@ -117,8 +117,8 @@ func (l *Layout) Has(id ID) bool {
 type partitionCounts map[string]int32
 
 // inputCounts returns the partition count of every input. A repartition topic without an explicit count gets one
-// partition per task of the first subtopology that writes it. A subtopology gets its task count as soon as the
-// partition count of one input is known. Waiting for all inputs would never end, because foreign-key joins create
+// partition per task of the first subtopology that writes it. That subtopology's task count is taken from the inputs
+// whose counts are known so far. Waiting for all of its inputs might never end, because foreign-key joins create
 // cycles.
 func inputCounts(t *Topology, partitions func(string) int32) partitionCounts {
 	counts, readers := make(partitionCounts), make(map[string]*Subtopology)

@@ -52,9 +52,8 @@ func (a *assignment) claimant(t *task, limit int) *thread {
 	return nil
 }
 
-// eligibleFor returns a predicate for the threads that may take the next copy of t. Only threads whose process has no
-// copy of t are candidates. Among them, the eligible ones differ in the most client tags from the threads that already
-// have t.
+// eligibleFor returns a predicate for the threads that may take the next copy of t. A thread qualifies if its process
+// has no copy of t yet, and if no other such thread scores higher in [assignment.newTags].
 func (a *assignment) eligibleFor(t *task) func(*thread) bool {
 	free := func(th *thread) bool {
 		return !slices.ContainsFunc(t.hosts, func(h *thread) bool { return h.process == th.process })

@@ -18,7 +18,7 @@ type (
 	CopartitionGroup = kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup
 )
 
-// Within these limits all tasks of a group fit into the record of one member.
+// These limits ensure that a member's record in __consumer_offsets can list all tasks of the group.
 const (
 	maxSubtopologies = 4000
 	maxIDBytes       = 20_000 // total size of all subtopology ids
