@@ -60,9 +60,9 @@ func (b *Broker) join(ctx context.Context) error {
 	return b.awaitInitialBrokers(ctx, "start", func(*meta.Broker) bool { return true })
 }
 
-// awaitInitialBrokers blocks in a new cluster until the predicate named fits is true for enough brokers. Without this
-// wait, the first topics would get too few replicas. It does not wait after a restart, or if the cluster has a user
-// topic. The argument named to is a verb for the log message, such as "start".
+// awaitInitialBrokers blocks in a new cluster until enough brokers satisfy the predicate. Otherwise the first topics
+// would get too few replicas. It does not wait after a restart, or if the cluster has a user topic. The string is for
+// the log, and says what the brokers must do, such as "start".
 func (b *Broker) awaitInitialBrokers(ctx context.Context, to string, fits func(*meta.Broker) bool) error {
 	wanted := min(len(b.cfg.Cluster.Peers), b.cfg.Cluster.internalReplicas())
 	return b.cluster.AwaitLogged(ctx, "the other brokers of a new cluster to "+to, func(m *meta.Image) bool {

@@ -20,9 +20,9 @@ type configWatchers struct {
 	apply []func(*conf.Defaults)
 }
 
-// watchConfigs calls the function apply with the broker's configs immediately, and again after each change, before the
-// change is acknowledged. b.topics must already be open. The function should only store the values that it needs,
-// because other config changes wait until it returns.
+// watchConfigs runs the callback with the broker's configs immediately, and again after each change, before the change
+// is acknowledged. b.topics must already be open. The callback should only store the values that it needs, because
+// other config changes wait until it returns.
 func (b *Broker) watchConfigs(apply func(*conf.Defaults)) {
 	b.watchers.mu.Lock()
 	defer b.watchers.mu.Unlock()

@@ -122,7 +122,7 @@ func describeOnBrokers(ctx context.Context, cl *kgo.Client, brokers []kmsg.Metad
 	return slices.Concat(responses...), nil
 }
 
-// merge adds one broker's description of a topic to the map found. size is the topic's partition count.
+// merge adds one broker's description of a topic to the given map. size is the topic's partition count.
 func merge(found map[string]Topic, r *kmsg.DescribeConfigsResponseResource, size int) error {
 	configs := make(map[string]string)
 	for _, c := range r.Configs {

@@ -84,9 +84,9 @@ func (s *Store) Delete(ctx context.Context, filters []acl.Filter) (deleted [][]a
 	return deleted, err
 }
 
-// Mirror copies ACLs from the cluster that this broker mirrors. source lists the ACLs of that cluster, and the function
-// within selects the ACLs to handle. Mirror adds the selected ACLs that are missing here, and removes selected copies
-// whose originals were deleted. ACLs that clients have created here are kept.
+// Mirror copies ACLs from the cluster that this broker mirrors. source lists the ACLs of that cluster, and the
+// predicate selects the ACLs to handle. Mirror adds the selected ACLs that are missing here, and removes selected
+// copies whose originals were deleted. ACLs that clients have created here are kept.
 func (s *Store) Mirror(ctx context.Context, source []acl.ACL, within func(acl.ACL) bool) (added, removed []acl.ACL, err error) {
 	err = s.meta.Change(ctx, func(m *meta.Image) (records []meta.Record, _ error) {
 		added, removed = nil, nil

@@ -37,8 +37,8 @@ func (s settings) compactor(n int) *seglog.Cleaner {
 	}
 }
 
-// Configure applies the broker's configs. If the cleaner's settings have changed, running compactions are stopped,
-// because at the old rate limit they might take days. They start again after the usual pause between compactions.
+// Configure applies the broker's configs. If the cleaner's settings have changed, it stops the running compactions,
+// which might otherwise keep an old rate limit for days. They start again after the usual pause.
 func (c *Cleaner) Configure(d *conf.Defaults) {
 	s := settingsOf(d)
 	c.mu.Lock()

@@ -25,8 +25,8 @@ const (
 
 func newReport() report { return report{values: make(map[series]float64)} }
 
-// reserve adds one series to the report's size, and reports whether the series is within the limits. The argument text
-// is the length in bytes of the series' name and attributes.
+// reserve adds one series to the report's size, and reports whether the series is within the limits. Its argument is
+// the length in bytes of the series' name and attributes.
 func (r *report) reserve(text int) bool {
 	if text > maxSeriesText || r.bytes+text+seriesOverhead > maxReportBytes {
 		r.dropped++

@@ -75,7 +75,7 @@ func (m *Member) setProbeReply(member, single bool) {
 
 // A survey summarizes the responses of the other seeds.
 type survey struct {
-	member, single           string  // the address of a seed whose reply has Member set, or Single set
+	member, single           string  // addresses of seeds that replied with Member and Single, respectively
 	unreachable, wrongSecret []error // seeds with a wrong secret count as unreachable too
 	otherList                error
 }

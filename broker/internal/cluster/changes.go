@@ -96,7 +96,7 @@ func (m *Member) published(u quorum.Update) {
 	m.pending = nil
 }
 
-// Await blocks until the function done returns true for the metadata that the broker has applied.
+// Await blocks until the metadata that the broker has applied satisfies the predicate.
 func (m *Member) Await(ctx context.Context, done func(*meta.Image) bool) error {
 	for {
 		m.mu.Lock()
@@ -120,8 +120,7 @@ func (m *Member) AwaitOffset(ctx context.Context, offset int64) error {
 	return m.Await(ctx, func(image *meta.Image) bool { return image.Offset >= offset })
 }
 
-// AwaitLogged is like [Member.Await], but periodically logs a warning. The argument whom names what the broker is
-// waiting for.
+// AwaitLogged is like [Member.Await], but periodically logs a warning. The string says what the broker is waiting for.
 func (m *Member) AwaitLogged(ctx context.Context, whom string, done func(*meta.Image) bool) error {
 	for {
 		round, cancel := context.WithTimeout(ctx, waitNotice)

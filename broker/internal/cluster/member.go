@@ -253,7 +253,7 @@ func (m *Member) checkStatus(s quorum.Status) error {
 		m.isolate(m.joined.Load() && time.Since(s.Answered) > patience)
 	case refused > patience:
 		return fmt.Errorf("the controller rejects this broker: %s", s.Refusal)
-	// A removed broker has had time to respond to the request that removed it.
+	// The delay lets a removed broker respond to the request that removed it.
 	case refused > m.session()/2 && !m.isolated.Swap(true):
 		m.cfg.Isolated()
 	}
@@ -276,8 +276,8 @@ func (m *Member) isolate(isolated bool) {
 func (m *Member) Isolated() bool { return m.isolated.Load() }
 
 // Unconfirmed reports whether other brokers may have taken over this broker's partitions without its knowledge. That is
-// possible if the broker knows no controller, or has had no response for half a session timeout. Note that a controller
-// that is cut off from the other brokers still responds to its own heartbeats until it steps down.
+// possible if the broker knows no controller, or has had no response for half a session timeout. If this broker is the
+// controller and is cut off, it notices only when it steps down, because it responds to its own heartbeats.
 func (m *Member) Unconfirmed() bool {
 	s := m.status.Load()
 	return s.Leader == 0 || time.Since(s.Answered) > m.session()/2

@@ -12,9 +12,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/refusal"
 )
 
-// values is the reader behind Text, Int, Float and Duration. These methods return the effective value of a broker
-// option, whose name must be in the table of options. They search and parse on each call, so a hot path should cache
-// the result until the configs change.
+// Text, Int, Float and Duration return the effective value of a broker option, whose name must be in the table of
+// options. They search and parse on each call, so a hot path should cache the result until the configs change.
 
 func (d *Defaults) values() *values {
 	return &values{Layers{Defaults: d}, kmsg.ConfigResourceTypeBroker}

@@ -32,8 +32,8 @@ type Option struct {
 	Unlisted    bool // DescribeConfigs lists it only while it is set
 	perListener bool // a listener may have a value of its own, under listener.name.NAME.
 
-	// elsewhere is a default that Kafka defines under another name, such as log.retention.hours. DescribeConfigs lists
-	// it as a synonym after the values that are set, and reports null as the default of the broker option itself.
+	// elsewhere is set if Kafka defines the default under another name, such as log.retention.hours. DescribeConfigs
+	// then lists that name as the last synonym, and reports null as this option's own default.
 	elsewhere Setting
 	none      bool // it has no default: the broker's Config gives the value
 

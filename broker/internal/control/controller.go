@@ -59,9 +59,9 @@ func (d *draft) add(r meta.Record) {
 	d.m, d.records = m, append(d.records, r)
 }
 
-// Decide returns the records to apply to the metadata m. The result begins with the argument change, which holds the
-// records that a broker has requested and may be empty. Then come the records that the controller derives from that
-// change, from the heartbeats and from the time.
+// Decide returns the records to apply to the metadata m. They begin with the change that a broker has requested, which
+// may be empty. Then come the records that the controller derives from that change, from the heartbeats and from the
+// time.
 func (c *Controller) Decide(now time.Time, m *meta.Image, change []meta.Record) ([]meta.Record, error) {
 	d := &draft{Controller: c, m: m, damaged: c.reportedDamage(m)}
 	d.admit(change)
@@ -133,7 +133,7 @@ func (d *draft) register(now time.Time, s *session) {
 	d.reconcileAll(func(p *meta.Partition) {
 		if slices.Contains(p.ELR, id) {
 			p.ELR, p.LastKnownELR = without(p.ELR, id), union(p.LastKnownELR, id)
-			// The damaged replica may have fewer records than replicas that left the ISR long ago.
+			// A damaged replica may have lost so much that any other replica could have the longest log.
 			if damaged && len(p.ISR) == 0 {
 				p.LastKnownELR = union(p.LastKnownELR, p.Replicas...)
 			}

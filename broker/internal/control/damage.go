@@ -73,8 +73,7 @@ func (d *draft) shedDamaged(p *meta.Partition) {
 	}
 }
 
-// releaseDamaged bumps the leader epoch if a damaged replica is waiting only for a new epoch before it may be copied
-// again.
+// releaseDamaged bumps the leader epoch if a damaged replica needs nothing but a new epoch to be copied again.
 func (d *draft) releaseDamaged(p *meta.Partition) {
 	for id, x := range d.damaged[p.PartitionID] {
 		if x.LeaderEpoch == p.LeaderEpoch && p.Leader != meta.NoLeader && !candidate(p, id) {

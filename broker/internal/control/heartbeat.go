@@ -30,7 +30,7 @@ type Identity struct {
 	CleanEpoch int64 `json:",omitempty"`
 	CleanLogs  int   `json:",omitempty"` // the number of those logs
 	CleanEnds  int64 `json:",omitempty"` // the sum of their end offsets
-	// DamagedEpoch takes over the value of CleanEpoch if a later run finds that those logs have changed.
+	// If a later run finds that those logs have changed, it moves the epoch from CleanEpoch to DamagedEpoch.
 	DamagedEpoch int64 `json:",omitempty"`
 }
 
@@ -73,7 +73,7 @@ type Report struct {
 // A LogEnd reports where a replica of a leaderless partition ends.
 type LogEnd struct {
 	meta.PartitionID
-	LeaderEpoch  int32 // the epoch in which the partition has no leader, so that the log cannot change
+	LeaderEpoch  int32 // the current epoch; the log cannot change in it, since there is no leader
 	isr.EpochEnd       // if the log cannot be opened, the end of its durable part
 	// MayBeShort says that the log was truncated or had no checkpoint when it was opened.
 	MayBeShort bool `json:",omitempty"`
@@ -83,13 +83,13 @@ type LogEnd struct {
 type session struct {
 	Heartbeat
 	heard time.Time // the time of the last contact; zero if the broker's process is known to be dead
-	// due is a metadata offset. The next heartbeat renews the session only if the broker's metadata has reached this
-	// offset. So a broker that cannot keep up with the metadata is treated as unreachable.
+	// due is the metadata offset that the broker must have reached for its next heartbeat to renew the session. So a
+	// broker that cannot keep up with the metadata is treated as unreachable.
 	due int64
 }
 
-// Heard processes a heartbeat. The result answer is true if the broker should get a response, which lets it keep
-// serving. If the broker cannot be a member of the cluster, refusal gives the reason.
+// Heard processes a heartbeat. It reports whether the broker should get a response, which lets it keep serving. If the
+// broker cannot be a member of the cluster, the second result gives the reason.
 func (c *Controller) Heard(now time.Time, m *meta.Image, h *Heartbeat) (answer bool, refusal string) {
 	if _, refusal = c.idFor(now, m, h); refusal != "" {
 		return false, refusal

@@ -133,9 +133,9 @@ func (d *draft) revive(p *meta.Partition, t *meta.Topic) {
 	}
 }
 
-// longestReadable returns the replica of the last known ELR that has the longest log, or NoLeader. If the longest log
-// cannot be opened, the longest readable log is chosen. The exception is when at least MinISR of these replicas show
-// signs of damage: committed records may then exist only on damaged replicas, so no replica is chosen.
+// longestReadable returns the replica of the last known ELR that has the longest log, or NoLeader. If that log cannot
+// be opened, it falls back to the longest readable log. There is no fallback if at least MinISR of these replicas show
+// signs of damage, because some committed records may then exist only on damaged replicas.
 func (d *draft) longestReadable(p *meta.Partition) int32 {
 	id := d.longest(p, p.LastKnownELR)
 	if !d.damaged[p.PartitionID][id].Unreadable {
@@ -183,7 +183,7 @@ func reassign(p *meta.Partition, target []int32) {
 	p.Adding = without(p.Replicas, original...)
 }
 
-// finishReassignment removes the old replicas once all new replicas, and enough of the target set, are in sync.
+// finishReassignment removes the old replicas once all added replicas are in sync and enough of the ISR would remain.
 func finishReassignment(p *meta.Partition, minISR int32) {
 	if !p.Reassigning() {
 		return

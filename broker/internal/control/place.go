@@ -51,14 +51,14 @@ func TooFewBrokers(factor, brokers int) error {
 		"cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, brokers)
 }
 
-// grow adds serving brokers to replicas until the list has the length factor.
+// grow adds serving brokers to replicas until the replication factor is reached.
 func grow(m *meta.Image, replicas []int32, factor, turn int) []int32 {
 	return pick(m, slices.DeleteFunc(Takers(m), func(b meta.Broker) bool { return !b.Serves() }), replicas, factor, turn)
 }
 
-// pick adds brokers from the list named from to replicas, until replicas has the length factor or no broker is left.
-// turn is the round-robin position. With each full round over the brokers, the followers shift relative to the leader,
-// so that a dead broker's partitions fail over to all other brokers.
+// pick adds some of the given brokers to replicas, until the replication factor is reached or no broker is left. The
+// argument turn is the round-robin position. With each full round over the brokers, the followers shift relative to the
+// leader, so that a dead broker's partitions fail over to all other brokers.
 func pick(m *meta.Image, from []meta.Broker, replicas []int32, factor, turn int) []int32 {
 	replicas = slices.Clone(replicas)
 	inRack := make(map[string]int)

@@ -71,9 +71,8 @@ func (h *securityAPI) deleteACLs(ctx context.Context, r *request) kmsg.Response 
 	return resp
 }
 
-// checkEach converts the ACLs or filters of a request with the function read, and validates them. It returns the valid
-// ones, and an error or nil for each requested one. If the argument rejected is not nil, all of them fail with that
-// error.
+// checkEach converts the ACLs or filters of a request with the given function, and validates them. It returns the valid
+// ones, and an error or nil for each requested one. If it is passed an error, all of them fail with that error.
 func checkEach[Q any, T interface{ Check() error }](requested []Q, read func(Q) T, rejected error) (valid []T, errs []error) {
 	for _, q := range requested {
 		t := read(q)

@@ -61,8 +61,8 @@ func (a *Authorizer) authorizeCreation(r *request, topic string) error {
 	return a.authorize(r, acl.Create, acl.Topic(topic))
 }
 
-// allows reports whether the sender of r may perform op, without logging. Use it to filter lists, and to check a
-// permission whose absence is no denial yet, because a second permission would do as well.
+// allows reports whether the sender of r may perform op, without logging a denial. Use it to filter lists, and to try
+// the first of two permissions if either is enough.
 func (a *Authorizer) allows(r *request, op acl.Operation, on acl.Resource) bool {
 	return !a.Enabled || a.decide(r.requester(), op, on)
 }
@@ -135,8 +135,8 @@ func (a *Authorizer) mayDescribe(r *request, topic string) bool {
 // isRestricted reports whether any operation can be denied to the sender of r.
 func (a *Authorizer) isRestricted(r *request) bool { return a.Enabled && !a.isSuper(r.conn.Principal) }
 
-// removeRejected removes from a request the elements for which the function check fails. It returns the response
-// element that the function respond builds for each of them.
+// removeRejected removes the elements that fail a check from a request. For each removed element it calls the last
+// argument to build a response element, and it returns these.
 func removeRejected[Q, A any](requested *[]Q, check func(Q) error, respond func(Q, error) A) (rejected []A) {
 	*requested = slices.DeleteFunc(*requested, func(q Q) bool {
 		err := check(q)

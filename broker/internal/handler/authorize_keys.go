@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errUnchecked closes the connection of a client that sends an API key that declaresChecks does not list. Clients to
-// which no ACLs apply are exempt.
+// errUnchecked closes the connection of a client whose request has an API key that is missing from [declaresChecks].
+// Clients to which no ACLs apply are exempt.
 var errUnchecked = errors.New("the request key has no declared authorization, so only super users may send it")
 
 // declaresChecks reports whether the handler of an API key is known to authorize the operations that

@@ -65,9 +65,9 @@ func (h *topicAPI) deleteTopics(ctx context.Context, r *request) kmsg.Response {
 	return resp
 }
 
-// denyDeletions removes the topics that the client may not delete from the list requested, and returns their results.
-// As in Kafka, the Delete permission on the cluster covers all topics. If a topic does not exist, only a client that
-// may describe the topic learns that.
+// denyDeletions filters the given list: it removes the topics that the client may not delete, and returns their
+// results. As in Kafka, the Delete permission on the cluster covers all topics. If a topic does not exist, only a
+// client that may describe the topic learns that.
 func (h *topicAPI) denyDeletions(r *request, requested *[]kmsg.DeleteTopicsRequestTopic) []kmsg.DeleteTopicsResponseTopic {
 	if h.auth.allows(r, acl.Delete, acl.Cluster()) {
 		return nil

@@ -177,8 +177,7 @@ func synonym(s conf.Setting) kmsg.DescribeConfigsResponseResourceConfigConfigSyn
 }
 
 // checkNode returns an error unless name is this broker's id. Kafka words these errors differently for each request, so
-// the caller supplies the wording. The argument noun is the word for a broker, and the argument other is the format
-// string of the error for another broker's id.
+// the caller supplies the word for a broker, and the format string for the error about another broker's id.
 func (h *configAPI) checkNode(name, noun, other string) error {
 	switch id, err := strconv.ParseInt(name, 10, 32); {
 	case name == "":

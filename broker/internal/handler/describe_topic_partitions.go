@@ -99,8 +99,8 @@ func newDescribedTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	return at
 }
 
-// describePage describes up to limit partitions of a topic. The result next is the first partition that did not fit, or
-// 0 if all did.
+// describePage describes up to limit partitions of a topic. It also returns the first partition that did not fit, or 0
+// if all did.
 func describePage(name string, t *topics.Topic, from int32, limit int, live nodeList) (at kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	at = newDescribedTopic(name)
 	if t == nil {

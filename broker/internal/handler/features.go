@@ -24,8 +24,8 @@ func features() []feature {
 		{name: "streams.version", min: 0, max: 1, level: 1},     // KIP-1071 streams groups
 		{name: "share.version", min: 0, max: 2, level: 2},       // KIP-932, and KIP-1191: dead-letter topics
 		{name: "transaction.version", min: 0, max: 2, level: 2}, // KIP-890: an epoch for each transaction
-		// On a single broker, the levels of the next two features make no difference. The features exist because an
-		// upgrade to a Kafka release version sets them.
+		// The next two features have no effect on a single broker. They are listed because an upgrade to a Kafka
+		// release version sets their levels.
 		{name: "eligible.leader.replicas.version", min: 0, max: 1}, // KIP-966
 		{name: "kraft.version", min: 0, max: 1},                    // KIP-853
 	}

@@ -65,7 +65,7 @@ type fetchPart struct {
 	hw        int64
 	stable    int64 // last stable offset
 	logStart  int64
-	aborted   []seglog.Aborted // the aborted transactions that have records in the field slice
+	aborted   []seglog.Aborted // the aborted transactions that overlap the returned batches
 	preferred int32            // preferred read replica for the consumer; 0: none
 	logEnd    int64            // offset up to which a follower may read
 	throttled bool             // a throttle or size limit withholds records from a follower
@@ -85,8 +85,7 @@ func (h *fetchAPI) fetch(ctx context.Context, r *request) kmsg.Response {
 		resp.ErrorCode = code
 		return resp
 	}
-	// The connection's previous fetch has noted a partition that got no records because of the size limits. Without a
-	// session, reading starts there.
+	// Without a session, start with the partition that the size limits left empty in the connection's previous fetch.
 	starved, _ := r.conn.State.(*partKey)
 	f.startAt(starved)
 	f.quota = r.usage.FetchBytes()

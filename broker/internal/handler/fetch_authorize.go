@@ -14,7 +14,7 @@ func (f *fetchOp) authorize(r *request) {
 	}
 	follower := f.claimsFollower()
 	rejected := follower && f.api.auth.authorize(r, acl.ClusterAction, acl.Cluster()) != nil
-	var last *partKey // the last partition that was checked; rejected applies to its whole topic
+	var last *partKey // the last partition checked; the result holds for its whole topic
 	for i := range f.parts {
 		p := &f.parts[i]
 		if !follower && (last == nil || p.name != last.name || p.id != last.id) {

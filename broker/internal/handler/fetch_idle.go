@@ -36,7 +36,7 @@ func (s *fetchSession) markIdle(f *fetchOp, p *fetchPart) {
 // mu.
 func (s *fetchSession) superseded(f *fetchOp) bool { return s.epoch != nextEpoch(f.req.SessionEpoch) }
 
-// wake ends the idleness of the partition m, so that the next call of takeChanged returns it. It is called when a
+// wake marks the partition m as no longer idle, so that the next call of takeChanged returns it. It is called when a
 // request names the partition. The caller holds mu.
 func (s *fetchSession) wake(m *sessionPart) {
 	if m.idle {

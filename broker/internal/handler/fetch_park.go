@@ -55,7 +55,7 @@ func (f *fetchOp) watch(parts []fetchPart, w *topics.Waiter) {
 	}
 }
 
-// ready estimates, without reading, whether the response is ready to be sent.
+// ready estimates whether the response should be sent now. It reads no log.
 func (f *fetchOp) ready(w *topics.Waiter) bool {
 	if !f.follower {
 		return w.Satisfied()

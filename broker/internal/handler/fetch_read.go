@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/topics"
 )
 
-// startAt makes reading start at the partition starved, which got no records in the previous fetch because of the size
-// limits. It does nothing for a fetch session, because a session reorders its partitions itself.
+// startAt makes reading start at the given partition, which the size limits left without records in the previous fetch.
+// It does nothing for a fetch session, because a session reorders its partitions itself.
 func (f *fetchOp) startAt(starved *partKey) {
 	if f.session != nil || starved == nil {
 		return
@@ -32,8 +32,8 @@ func (f *fetchOp) each(fn func(p *fetchPart)) {
 // read reads the partitions up to the size limits. The first batch is returned even if it exceeds the limits, because
 // otherwise the consumer could never advance.
 //
-// The result size is the number of bytes to compare with MinBytes. A partition that has more data than its limit counts
-// with its full limit, even if its whole batches are shorter. The result failed means that the response must be sent
+// The first result is the number of bytes to compare with MinBytes. If a partition has more data than its limit allows,
+// the full limit is counted, even if fewer bytes were read. The second result is true if the response must be sent
 // without waiting.
 func (f *fetchOp) read() (size int, failed bool) {
 	f.api.partitionReads.Add(uint64(len(f.parts)))

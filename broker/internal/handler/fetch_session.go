@@ -35,7 +35,7 @@ type fetchSession struct {
 	byID  bool   // topics are named by their ids
 
 	created, lastUsed time.Time // guarded by fetchSessions.mu
-	size              int       // len(parts) as the cache has counted it; guarded by fetchSessions.mu
+	size              int       // len(parts), as included in the cache's total; guarded by fetchSessions.mu
 
 	mu        sync.Mutex
 	epoch     int32 // expected in the next request

@@ -26,7 +26,7 @@ type fetchSessions struct {
 	mu                sync.Mutex
 	byID              map[int32]*fetchSession
 	parts             int             // the number of partitions in all sessions
-	removed           []*fetchSession // sessions removed while mu is held; the method unlock cleans them up
+	removed           []*fetchSession // sessions removed while mu is held; see [fetchSessions.unlock]
 	evicted, rejected uint64
 }
 
@@ -89,7 +89,7 @@ func (ss *fetchSessions) evictableLocked(size int, now time.Time) []*fetchSessio
 	return append(unused, smaller...)
 }
 
-// removeLocked removes a session from the cache. The caller must release mu by calling the method unlock.
+// removeLocked removes a session from the cache. The caller must release mu with [fetchSessions.unlock].
 func (ss *fetchSessions) removeLocked(s *fetchSession) {
 	delete(ss.byID, s.id)
 	ss.parts -= s.size

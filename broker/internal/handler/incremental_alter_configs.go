@@ -104,8 +104,7 @@ func (r resource) noList(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) e
 	return refusal.New(conf.ErrInvalid, "Can't %v to key %s because its type is not LIST.", c.Op, c.Name)
 }
 
-// changeList returns the comma-separated list named before with the elements of elems added or, unless add is set,
-// removed. The result has no duplicates.
+// changeList adds elements to a comma-separated list, or removes them if add is false. The result has no duplicates.
 func changeList(before, elems string, add bool) string {
 	list, skip := conf.Elements(before), make(map[string]bool)
 	for _, e := range conf.Elements(elems) {

@@ -38,9 +38,8 @@ const (
 	maxSenders = 50_000
 )
 
-// isLate reports whether the client has closed the connection of a request. Only a request that arrives on another
-// connection than the sender's previous request can be late. For such a request, isLate waits up to closeGrace for the
-// close.
+// isLate reports whether the client has given up on a request and closed its connection. That is possible only if the
+// sender's previous request came on a different connection. In that case isLate waits up to closeGrace for the close.
 func (l *lateRequests) isLate(ctx context.Context, r *request, producerID int64, epoch int16) bool {
 	s, conn := sender{producerID, epoch, r.Key()}, weak.Make(r.conn)
 	l.mu.Lock()

@@ -40,8 +40,7 @@ func (e *env) lookupPartition(name string, partition, epoch int32) (*topics.Part
 	return p, code
 }
 
-// checkEpoch returns an error code if the leader epoch that a client knows differs from the partition's. The argument
-// known is the client's epoch, or -1 if it knows none.
+// checkEpoch returns an error code if a client's leader epoch differs from the partition's. The epoch -1 always passes.
 func checkEpoch(p *topics.Partition, known int32) int16 {
 	switch {
 	case known == -1 || known == p.Epoch:

@@ -17,8 +17,8 @@ type partitionChange struct {
 	err    error
 }
 
-// changePartitions commits the valid changes atomically, and sets the error of each change. The function missing
-// returns the error for a partition that does not exist. On a single broker, a valid change has no effect.
+// changePartitions commits the valid changes atomically, and sets the error of each change. Its last argument builds
+// the error for a partition that does not exist. On a single broker, a valid change has no effect.
 func (h *clusterAPI) changePartitions(ctx context.Context, changes []partitionChange, missing func(p topicPartition, hasTopic bool) error) {
 	err := h.meta.Change(ctx, func(m *meta.Image) (records []meta.Record, _ error) {
 		for i := range changes {

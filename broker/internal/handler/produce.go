@@ -212,9 +212,8 @@ func (w *batchAppend) reject(err error) {
 
 // finish records the outcome of an append, unless the batch first needs verification by the transaction coordinator.
 func (w *batchAppend) finish(a seglog.Appended, err error) {
-	// The marker of the producer's previous transaction may arrive during the verification. That invalidates the
-	// ticket, the log's proof that no transaction has ended meanwhile (see [seglog.Batch]), so the verification is
-	// retried.
+	// A verification is retried if the marker of the producer's previous transaction arrives in the middle of it,
+	// because that marker invalidates the result (see [seglog.Batch]).
 	const maxVerifications = 3
 	if errors.Is(err, seglog.ErrUnverified) && w.verifications < maxVerifications {
 		w.firstOfTxn.Ticket = a.Ticket
@@ -342,7 +341,7 @@ func flushAll(ctx context.Context, work []batchAppend) {
 // awaitAll waits until the high watermark of each partition has passed its batch.
 func awaitAll(ctx context.Context, work []batchAppend, timeout time.Duration) {
 	if !slices.ContainsFunc(work, func(w batchAppend) bool { return w.err == nil && w.part.HighWatermark() < w.end }) {
-		return // nothing to wait for, as always without followers; a timer would add 3% to a short request
+		return // without followers there is never a wait, and a timer would slow a short request by 3%
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(timeout, 0))
 	defer cancel()

@@ -46,7 +46,7 @@ func checkRecords(w *batchAppend, h *recordbatch.Header, cfg *conf.Topic) (seglo
 		c.limitTimes(time.Now().UnixMilli(), cfg)
 	}
 	valid, invalid := seglog.ValidateBatch(w.batch, len(w.batch))
-	if invalid != nil && !c.claimsAppendTime { // if claimsAppendTime is set, the records' own errors are more specific
+	if invalid != nil && !c.claimsAppendTime { // with claimsAppendTime, prefer the errors of single records
 		return valid, invalid
 	}
 	if !compressed && w.check == nil && !c.needsKey && !c.claimsAppendTime && c.earliest <= 0 && h.MaxTimestamp <= c.latest {

@@ -47,8 +47,8 @@ func Diverges(leader Log, last EpochEnd) (EpochEnd, bool) {
 }
 
 // Cut returns the offset at which a follower truncates its log, given the leader's result of [Diverges]. The next fetch
-// may diverge again, in an earlier epoch. The result committed is true if the truncation removes records below hw, the
-// follower's high watermark, which happens only after an unclean election.
+// may diverge again, in an earlier epoch. Cut also reports whether the truncation removes committed records, those
+// below the follower's high watermark hw. That happens only after an unclean election.
 func Cut(follower Log, leader EpochEnd, hw int64) (to int64, committed bool) {
 	_, end := follower.EpochEnd(leader.Epoch)
 	to = min(end, leader.End)

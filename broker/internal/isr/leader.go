@@ -127,8 +127,8 @@ func (l *Leader) IsAt(who Member, end int64) bool {
 	return f != nil && f.Member == who && f.End == end
 }
 
-// FetchedAgain records that a follower repeated its last fetch at a time when the leader's log had not grown. The
-// caller therefore need not report every fetch of an idle partition, only the last.
+// FetchedAgain records that a follower repeated its last fetch, at a time when the leader had no new records. Of a
+// series of such fetches, the caller needs to report only the last.
 func (l *Leader) FetchedAgain(at time.Time, who Member) {
 	if f := l.follower(who.ID); f != nil && f.Member == who && f.End >= f.leaderEnd && at.After(f.fetched) {
 		f.caughtUp, f.fetched = at, at
@@ -160,9 +160,8 @@ func (l *Leader) Tick(now time.Time, leaderEnd int64) {
 	}
 }
 
-// Settled reports whether the passing of time alone changes nothing: no proposal is pending, no follower is about to
-// join, and all ISR members are at leaderEnd. [Leader.Tick] can then be skipped until the next append, fetch or state
-// change.
+// Settled reports whether [Leader.Tick] can be skipped until the next append, fetch or state change. It can if no
+// proposal is pending, no follower is about to join, and all ISR members are at leaderEnd.
 func (l *Leader) Settled(leaderEnd int64) bool {
 	return l.proposal == nil && !slices.ContainsFunc(l.followers, func(f Follower) bool {
 		return f.joining || f.End != leaderEnd && slices.Contains(l.state.ISR, f.ID)
@@ -214,8 +213,8 @@ func (l *Leader) KnowsHighWatermark() bool { return l.hw >= l.start }
 // stallTime is how long a follower must request the same offset before the batch there is suspected of damage.
 const stallTime = time.Second
 
-// Stalled returns an offset that a follower keeps requesting, at most once per stallTime and follower. The batch there
-// may be damaged.
+// Stalled returns an offset that a follower keeps requesting, which suggests that the batch there is damaged. Each
+// follower is reported at most once per stallTime.
 func (l *Leader) Stalled() (offset int64, ok bool) {
 	for i := range l.followers {
 		if f := &l.followers[i]; f.End < f.leaderEnd && f.fetched.Sub(f.waiting) >= stallTime {

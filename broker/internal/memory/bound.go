@@ -19,7 +19,7 @@ type Bound struct {
 	limit     int64
 	overdraft *Charge                   // the one charge that may exceed the limit
 	waiters   map[*Charge]chan struct{} // each channel is closed when memory is freed
-	reading   map[*Charge]func()        // charges that wait for their client, each with a func that shortens the wait
+	reading   map[*Charge]func()        // charges that wait for their client; the func shortens that wait
 }
 
 // HurryUp is how long the next chunk of a request may take to arrive while other connections wait for memory.
@@ -101,7 +101,7 @@ func (c *Charge) giveUp() {
 }
 
 // Waits records that the request is waiting for its client. It reports whether other requests are already waiting for
-// memory. If another request starts to wait for memory later, the function hurry is called.
+// memory. If one starts to wait later, the callback is called.
 func (c *Charge) Waits(hurry func()) (pressed bool) {
 	c.mem.mu.Lock()
 	defer c.mem.mu.Unlock()

@@ -22,9 +22,9 @@ const poolDivisor = 16
 // Frames is a bounded pool of buffers for long frames. Unlike with a sync.Pool, the garbage collector never reclaims
 // its buffers. It is safe for concurrent use.
 //
-// The pool lends a buffer for a whole frame as soon as the frame's length is known, although a request is charged only
-// for the bytes that have arrived (see [Requests]). So the pool's limit covers both its free buffers and the buffers of
-// incomplete frames. Clients that announce long frames and never send them can tie up no more than this limit.
+// The pool lends a buffer for a whole frame as soon as the frame's length is known. The request memory limit does not
+// cover that buffer yet, because it counts only bytes that have arrived (see [Requests]). So the pool's own limit
+// covers the buffers of incomplete frames, as well as its free buffers.
 type Frames struct {
 	limit int
 

@@ -40,8 +40,8 @@ func (c *FrameCharge) Add(ctx context.Context, has, n int) error {
 	return c.tail.Add(ctx, int64(n))
 }
 
-// Waits records that the request is waiting for its client. It reports whether other requests are already waiting for
-// memory. If another request starts to wait for memory later, the function hurry is called.
+// Waits records that the request is waiting for bytes from its client. It reports whether other requests are already
+// waiting for memory. If one starts to wait later, the callback is called.
 func (c *FrameCharge) Waits(hurry func()) (pressed bool) {
 	pressed = c.head.Waits(hurry)
 	return c.tail.Waits(hurry) || pressed

@@ -111,8 +111,8 @@ type secured struct{ *tls.Conn }
 // Close closes the socket.
 func (s secured) Close() error { return s.NetConn().Close() }
 
-// afterHello clears the deadline and returns the connection to use after the hello frames. That is the raw socket for
-// an unencrypted stream, and otherwise s.
+// afterHello clears the deadline and returns the connection to use after the hello frames. An unencrypted stream
+// continues on the raw socket. All other connections continue with TLS.
 func (s secured) afterHello(purpose string, encrypt bool) net.Conn {
 	_ = s.SetDeadline(time.Time{})
 	if purpose == forStream && !encrypt {
@@ -156,7 +156,7 @@ func (m *Mesh) Stream(ctx context.Context, addr, principal string) (net.Conn, er
 	return m.dial(ctx, addr, hello{Purpose: forStream, Principal: principal})
 }
 
-// AcceptStreams sets the function take, which receives and then owns each incoming stream. If take is nil, streams are
+// AcceptStreams sets the callback that receives, and then owns, each incoming stream. If it is nil, streams are
 // rejected.
 func (m *Mesh) AcceptStreams(take func(nc net.Conn, principal string)) {
 	m.mu.Lock()

@@ -107,11 +107,11 @@ func (m *Mesh) pump(nc net.Conn, queue chan []byte) (broken bool) {
 	return m.writeQueued(bufio.NewWriter(nc), queue, ended, func(bytes int) { extend(long.Add(int64(bytes))) })
 }
 
-// writeQueued is the writing part of pump. Before it writes a long message, it calls the function slow, which extends
-// the connection's deadline.
+// writeQueued is the writing part of pump. Before it writes a long message, it calls the callback, which extends the
+// connection's deadline.
 //
-// Frames that are sent together wake the other end only once. So while messages flow, a ping waits to be sent with the
-// next message, for at most one ping interval.
+// While messages flow, a ping waits up to one ping interval to be sent together with the next message. The other end
+// then wakes once for both.
 func (m *Mesh) writeQueued(out *bufio.Writer, queue chan []byte, ended chan struct{}, slow func(bytes int)) (broken bool) {
 	interval := m.cfg.Timeout / pingsPerTimeout
 	timer := time.NewTimer(beat.Until(interval))

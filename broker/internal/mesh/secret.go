@@ -37,7 +37,7 @@ func tlsConfig(secret string) (*tls.Config, error) {
 		Certificates:           []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
 		ClientAuth:             tls.RequireAnyClientCert,
 		InsecureSkipVerify:     true, // VerifyConnection checks the key instead of a CA and a host name
-		SessionTicketsDisabled: true, // a stream that drops TLS must have no TLS record in flight
+		SessionTicketsDisabled: true, // streams may switch to plain TCP, and a late ticket would corrupt them
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if len(s.PeerCertificates) == 0 || !public.Equal(s.PeerCertificates[0].PublicKey) {
 				return ErrSecret

@@ -21,11 +21,10 @@ const FileName = "metadata"
 const (
 	maxSnapshot = 256 << 20
 	maxFile     = 2 * maxSnapshot
-	// shortSnapshot is the snapshot size up to which a change rewrites the whole file and is not appended. For so small
-	// a file, the rewrite costs little compared with the fsyncs.
+	// shortSnapshot is the size up to which the whole file is rewritten for each change, rather than appended to.
+	// Rewriting so small a file costs little compared with the fsyncs.
 	shortSnapshot = 64 << 10
-	// indentation is the factor by which a change may grow when it becomes part of the snapshot, which is indented
-	// JSON.
+	// indentation is how many times longer a change may become in the snapshot, whose JSON is indented.
 	indentation = 3
 	spareSize   = 64 << 10 // a new spare file (see keepSpare) has twice the snapshot's size plus this
 	leastSpare  = 4 << 10  // a spare file must exceed the snapshot by at least this

@@ -36,8 +36,8 @@ var ErrClustered = errors.New("it belongs to a cluster: start the broker with --
 // errNewer means that the data directory is intact but has a newer format.
 var errNewer = errors.New("it was written by a newer millrace: start that one")
 
-// encodeSnapshot returns the content of a file that holds m, in the lowest version that can represent it. The result
-// appendable reports whether changes may be appended to that file. They may if the snapshot is longer than appendAbove
+// encodeSnapshot returns the content of a file that holds m, in the lowest version that can represent it. It also
+// reports whether changes may be appended to that file, which is the case if the snapshot is longer than appendAbove
 // bytes.
 func encodeSnapshot(m *Image, appendAbove int) (b []byte, appendable bool, err error) {
 	s := snapshotOf(m)

@@ -24,17 +24,17 @@ func (r started) apply(m *Image) error {
 }
 
 const (
-	incarnationsSince = 1_767_225_600 // 2026-01-01 in Unix seconds, the origin of clock-based incarnations
-	incarnationsLeft  = 1 << 24       // incarnations kept in reserve when the clock is far ahead
+	incarnationsSince = 1_767_225_600 // 2026-01-01 in Unix seconds; incarnations count the seconds since then
+	incarnationsLeft  = 1 << 24       // the clock is ignored if it comes this close to overflowing an int32
 	producerIDBits    = 20            // log2 of the number of producer ids per incarnation
 )
 
 // nextStart returns the records for a broker that starts at the time now.
 //
-// The incarnation is the time in seconds, not a count of starts. A data directory that was restored from a backup does
-// not know of later starts, so a count would repeat, and so would leader epochs and producer ids. Reused leader epochs
-// would hide the log's truncation from clients, and reused producer ids would mix up the records of two producers. If
-// the clock stands still, goes back or is far ahead, the incarnation grows by one.
+// The incarnation is the time in seconds, because a count of starts would repeat after a data directory is restored
+// from a backup. Leader epochs and producer ids would then repeat too. Reused leader epochs would hide the log's
+// truncation from clients, and reused producer ids would mix up the records of two producers. If the clock stands
+// still, goes back or is far ahead, the incarnation grows by one.
 func (m *Image) nextStart(now time.Time) []Record {
 	incarnation := m.Incarnation + 1
 	if s := now.Unix() - incarnationsSince; s > int64(incarnation) && s < math.MaxInt32-incarnationsLeft {

@@ -41,8 +41,8 @@ type Partition struct {
 	// ISR lists the in-sync replicas. The high watermark does not advance while there are fewer than MinISR.
 	ISR    []int32 `json:"isr"`
 	MinISR int32   `json:"minIsr"`
-	// ELR are the eligible leader replicas (KIP-966). They left the ISR when it fell below MinISR, or later. No record
-	// has been committed since, so they have all committed records.
+	// ELR are the eligible leader replicas (KIP-966). They left the ISR at a point when the high watermark had stopped
+	// for lack of MinISR replicas, so they still have all committed records.
 	ELR []int32 `json:"elr,omitempty"`
 	// LastKnownELR lists the replicas that left the ELR through an unclean shutdown. Each may have lost the end of its
 	// log.

@@ -16,8 +16,8 @@ import (
 
 // A Proposer commits changes in a cluster.
 type Proposer interface {
-	// Propose commits the records if the metadata has not changed since the image named base. Otherwise it returns
-	// [ErrConflict]. In both cases it returns only once the store has a later image than base.
+	// Propose commits the records if the base image is still the current metadata. Otherwise it returns [ErrConflict].
+	// In both cases it returns only once the store has a later image.
 	Propose(ctx context.Context, base *Image, records []Record) error
 }
 
@@ -50,9 +50,9 @@ func (s *Store) propose(ctx context.Context, decide func(*Image) ([]Record, erro
 	}
 }
 
-// Found founds a cluster: it returns the first image, in which founder is the only broker. If the data directory was
-// used by a single broker, the image keeps all its metadata, and founder leads all partitions, each in a new leader
-// epoch.
+// Found creates a cluster: it returns the first image, in which the founder is the only broker. If the data directory
+// was used by a single broker, the image keeps all its metadata, and the founder leads all partitions, each in a new
+// leader epoch.
 func Found(fsys vfs.FS, dir string, founder Broker, now time.Time, log *slog.Logger) (*Image, error) {
 	m, err := (&file{fs: fsys, name: filepath.Join(dir, FileName), log: log}).loadOrNew()
 	if err != nil {

@@ -41,8 +41,8 @@ func Open(fsys vfs.FS, dir string, now time.Time, log *slog.Logger) (*Store, err
 		return nil, err
 	}
 	s.image.Store(m)
-	// Remove the temporary file and the spare file if other users can read them, because either may be renamed to the
-	// metadata file. Removing the spare file also frees its space for the snapshot.
+	// The temporary file and the spare file (space reserved for a full disk) may each become the metadata file, so
+	// remove them if other users can read them. Removing the spare file also frees space for the snapshot.
 	if err := errors.Join(s.file.dropPublic(s.file.temp()), s.file.dropPublic(s.file.spare())); err != nil {
 		return nil, err
 	}

@@ -5,8 +5,7 @@ package meta
 import "iter"
 
 // A Table is an immutable set of rows, sorted by key. The zero value is empty. Callers must not modify the maps or
-// slices of a row. Comparing the same table of two images with == shows cheaply whether any record has changed the
-// table.
+// slices of a row. Comparing two versions of a table with == is a cheap way to see whether it has changed.
 type Table[R any] struct{ rows tree } // of *R
 
 // Get returns the row with a key.

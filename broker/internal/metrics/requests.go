@@ -44,14 +44,13 @@ type Timing struct {
 	bytes                 int
 }
 
-// Arrive starts timing a fully received request of the given size. The argument at is when its first bytes arrived.
+// Arrive starts timing a fully received request, given the arrival time of its first bytes and its size.
 func (t *Timing) Arrive(at time.Time, bytes int) { *t = Timing{arrived: at, bytes: bytes} }
 
 // Begin records that the handler starts, and which counters the request goes to.
 func (t *Timing) Begin(of *Request) { t.of, t.began = of, time.Now() }
 
-// Waited adds the time that has passed since its argument to the handler's waiting time. Use it as defer
-// t.Waited(time.Now()).
+// Waited adds to the handler's waiting time. Use it as: defer t.Waited(time.Now()).
 func (t *Timing) Waited(since time.Time) { t.waited += time.Since(since) }
 
 // Parked returns the total waiting time recorded by Waited.

@@ -69,8 +69,8 @@ func (t *Topics) Limit(n int) {
 	t.limit = n
 }
 
-// Add returns the counters of a new topic. A topic keeps them for its lifetime, even if they are the shared ones,
-// because a Prometheus counter must not lose counts to another label.
+// Add returns the counters of a new topic. A topic that gets the shared counters keeps them for its lifetime, because
+// counts cannot move from one Prometheus label to another.
 func (t *Topics) Add(name string) *Topic {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// Work converts a handler's elapsed time to the time that the broker spent working on the request. It subtracts waits
-// and adds work on other goroutines. It travels to the coordinators in the request's context. A nil Work counts
-// nothing.
+// Work measures how long the broker works on one request: the handler's elapsed time, minus its waits, plus the time of
+// other goroutines that help. It is carried in the request's context. A nil Work counts nothing.
 type Work struct{ waited, elsewhere atomic.Int64 }
 
 type workKey struct{}

@@ -32,10 +32,10 @@ type cursor struct {
 
 	// These belong to the cursor's fetcher, or to [Manager.route] while it has no fetcher:
 	id        [16]byte // the id of the source's topic
-	epoch     int32    // leader epoch at the source, which rejects the fetch once its epoch changes
+	epoch     int32    // the source's leader epoch; the source rejects fetches with an outdated one
 	located   bool     // the field next is valid
 	next      int64    // the offset to fetch
-	comparing bool     // next is our log's last offset, which is fetched again for comparison
+	comparing bool     // the next fetch rereads our last batch, to check that the logs match
 	emptyAt   int64    // the high watermark of the last response if it was empty, else -1
 	draining  bool     // the topic was in the state Draining when the last fetch was sent
 }
@@ -105,9 +105,9 @@ func (m *Manager) apply(ctx context.Context, c *cursor, p *kmsg.FetchResponseTop
 	return err
 }
 
-// void reports whether the source has no batch between the cursor and its high watermark, because the records were
-// deleted or compacted away. The only sign of compaction is an empty response, so void requires two in a row with the
-// same high watermark.
+// void reports whether all records between the cursor and the source's high watermark were deleted or compacted away.
+// Compaction shows only as an empty response. To be sure, void requires two empty responses in a row with the same high
+// watermark.
 func (c *cursor) void(p *kmsg.FetchResponseTopicPartition, empty bool) bool {
 	again := empty && c.emptyAt == p.HighWatermark
 	if c.emptyAt = -1; empty {
@@ -150,9 +150,9 @@ func (m *Manager) append(ctx context.Context, c *cursor, batches []byte) error {
 // skipDeleted handles a source that has deleted records before they were copied. It runs before the fetched batches are
 // appended. start is the source's log start offset, and void is the result of [cursor.void].
 //
-// The lost records may include the markers of transactions that are open here. skipDeleted therefore aborts those
-// transactions, with markers at the skipped offsets. All records before start are deleted as soon as our log has passed
-// start.
+// The lost records may include the markers of transactions that are open in our log. skipDeleted therefore aborts those
+// transactions, with markers at the skipped offsets. Once our log extends past the source's log start offset, our
+// records below that offset are deleted too.
 func (m *Manager) skipDeleted(ctx context.Context, c *cursor, batches []byte, start int64, void bool) error {
 	from, to := c.Log.LogEndOffset(), start
 	if from == 0 || to <= from {

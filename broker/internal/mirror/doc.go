@@ -10,8 +10,7 @@
 // any topic. Whenever a partition looks up its source leader again, it fetches its last batch again and compares the
 // source's version with its own. If they differ, the source has lost records, and mirroring of the topic stops.
 //
-// One broker of a cluster leads the mirroring. It creates topics and partitions and copies configs (topics.go), ACLs
-// (acls.go) and committed offsets (offsets.go), and promotes a mirror topic to an ordinary topic once all its
-// partitions are ready (promote.go). Each of these steps is idempotent, so it is harmless if two brokers briefly both
-// believe that they lead.
+// One broker of a cluster leads the mirroring. It creates topics and partitions, and copies configs (topics.go), ACLs
+// (acls.go) and committed offsets (offsets.go). It also promotes mirror topics to ordinary topics (promote.go). Each of
+// these steps is idempotent, so it is harmless if two brokers briefly both believe that they lead.
 package mirror

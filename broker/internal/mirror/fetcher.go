@@ -168,8 +168,8 @@ func fetchRequest(cursors []*cursor) *kmsg.FetchRequest {
 	return req
 }
 
-// responsesOf indexes the partitions of a response. The result empty is true if the response has no batches and was not
-// throttled.
+// responsesOf indexes a response by partition. It also reports whether the response is empty, which means that it has
+// no batches and was not throttled.
 func responsesOf(resp *kmsg.FetchResponse) (answers map[partitionKey]*kmsg.FetchResponseTopicPartition, empty bool) {
 	answers, empty = make(map[partitionKey]*kmsg.FetchResponseTopicPartition), resp.ThrottleMillis == 0
 	for _, t := range resp.Topics {

@@ -171,8 +171,8 @@ func names(all []*topics.Topic) (names []string) {
 	return names
 }
 
-// change applies the function edit to the configs of a mirror topic. It makes no change if the predicate named fits is
-// false for the current state of the topic, or if another topic has taken the name.
+// change edits the configs of a mirror topic, provided that the topic's current state satisfies the predicate. It does
+// nothing if the topic has been replaced by another of the same name.
 func (m *Manager) change(ctx context.Context, t *topics.Topic, fits func(mirrors.State) bool, edit func(set map[string]string)) error {
 	return m.cfg.Topics.Configs.ChangeTopic(ctx, t.Name, func(old map[string]string) (map[string]string, error) {
 		if !fits(mirrors.State(old[mirrors.StateConfig])) || m.cfg.Topics.Named(t.Name) != t {

@@ -34,8 +34,8 @@ type commit struct {
 	at     time.Time
 }
 
-// followGroups copies the offsets that the source's groups have committed for mirror topics. It removes the topics that
-// have a leaderless partition from l.current, because their offsets could not all be copied.
+// followGroups copies the offsets that the source's groups have committed for mirror topics. If a topic has a
+// leaderless partition, not all of its offsets can be copied, so followGroups removes it from l.current.
 func (m *Manager) followGroups(ctx context.Context, l pollResult) error {
 	listed, err := kadm.NewClient(m.source).ListGroups(ctx)
 	if err != nil {
@@ -73,9 +73,9 @@ func (m *Manager) followGroups(ctx context.Context, l pollResult) error {
 	return err
 }
 
-// changed returns the offsets to commit for a group. The argument theirs has the group's offsets at the source, and
-// ours has its offsets here. Each offset is capped at the end of the mirrored partition. An offset moves back only if
-// the mirror committed the current value itself. Otherwise the group has consumed further on this cluster.
+// changed returns the offsets to commit for a group, given its offsets at the source (theirs) and here (ours). Each
+// offset is capped at the end of the mirrored partition. An offset moves back only if the mirror itself committed it,
+// so the progress of local consumers is never undone.
 func (m *Manager) changed(group string, theirs, ours kadm.OffsetResponses, mirrored map[string][]mirrors.Partition) (offsets []kadm.Offset) {
 	for _, o := range theirs.Sorted() {
 		parts := mirrored[o.Topic]

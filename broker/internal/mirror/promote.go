@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/broker/mirrors"
 )
 
-// A promotion turns a mirror topic into an ordinary topic. It passes through two states, each of which is stored before
-// its work begins. A draining topic copies the remaining records. It writes nothing of its own, so it can still return
-// to following the source. In a promoting topic, the leaders abort the open transactions by writing their own markers,
-// after which no leader may copy again. The topic becomes an ordinary topic when all in-sync replicas have the markers.
+// A promotion turns a mirror topic into an ordinary topic, through two states. Each is stored before its work begins.
+// In the state Draining, the topic copies the remaining records, and can still return to following the source. In the
+// state Promoting, the leaders abort the open transactions by writing their own markers, so the topic can never copy
+// again. The promotion is complete when all in-sync replicas have the markers.
 
 // advancePromotions does this broker's part of the promotions, and drops the cursors (fetch positions) that are no
 // longer needed.

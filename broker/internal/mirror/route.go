@@ -79,8 +79,8 @@ func (c *catalog) sourceOf(t *topics.Topic) (*kmsg.MetadataResponseTopic, error)
 // source topic may get an id later, when its cluster is upgraded.
 const noTopicID = "/AAAAAAAAAAAAAAAAAAAAAA"
 
-// route assigns partitions to fetchers. There is one fetcher per source broker, and one [cursor] per partition. Each
-// cursor without a fetcher goes to the fetcher of its leader at the source. New fetchers are started in wg.
+// route assigns partitions to fetchers. Each partition has a [cursor], and each broker of the source cluster has a
+// fetcher. An unassigned cursor goes to the fetcher of the partition's source leader. New fetchers are started in wg.
 func (m *Manager) route(ctx context.Context, wg *sync.WaitGroup) {
 	idle, wanted := m.idleCursors(), make(map[string]bool)
 	for _, c := range idle {
@@ -105,7 +105,7 @@ func (m *Manager) route(ctx context.Context, wg *sync.WaitGroup) {
 	}
 }
 
-// idleCursors returns the cursors that are due to look for a leader.
+// idleCursors returns the cursors that have no fetcher and are not waiting to retry.
 func (m *Manager) idleCursors() (idle []*cursor) {
 	copying, now := m.topicsIn(mirrors.State.Copies), time.Now()
 	m.mu.Lock()

@@ -28,8 +28,8 @@ type pollResult struct {
 }
 
 // watchSource polls the source's topics, ACLs and groups, as long as this broker is the one that leads the mirroring.
-// When a draining topic has copied all records, watchSource polls once more and then starts its promotion to an
-// ordinary topic.
+// When a topic is waiting for its promotion to an ordinary topic and has copied all records, watchSource polls once
+// more and then starts the promotion.
 func (m *Manager) watchSource(ctx context.Context) {
 	var last time.Time
 	repeat(ctx, func() {

@@ -40,7 +40,7 @@ type keyring struct {
 
 	mu      sync.Mutex
 	keys    []jose.JSONWebKey
-	fetched chan struct{} // closed at the end of the next fetch that begins
+	fetched chan struct{} // closed when the next fetch ends; a fetch already running does not count
 }
 
 func openKeyring(ctx context.Context, cfg Config, log *slog.Logger) (*keyring, error) {

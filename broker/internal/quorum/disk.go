@@ -88,8 +88,8 @@ func (s *savedSnapshot) raft() *raftpb.Snapshot {
 // A Disk stores a member's identity and Raft's log, in the metadata file and in memory.
 type Disk struct {
 	Self control.Identity
-	// CompactBytes is the size of the lines after a snapshot at which the file is rewritten. If the snapshot is larger
-	// than CompactBytes, the snapshot's size is the threshold. Half of CompactBytes is preallocated.
+	// The file is rewritten when the lines after its snapshot exceed both CompactBytes and the size of the snapshot.
+	// Half of CompactBytes is preallocated.
 	CompactBytes int
 
 	fs     vfs.FS
@@ -98,13 +98,13 @@ type Disk struct {
 	single bool // the file belongs to a single broker
 
 	end, size int  // the end of the lines, and the file's size; 0 if the file is missing or a single broker's
-	torn      int  // a torn write may have left nonzero bytes between the field end and this position
-	compacted int  // the value of the field end after the last snapshot
+	torn      int  // the position up to which a torn write may have overwritten the zeros
+	compacted int  // where the lines ended just after the last snapshot
 	dirDirty  bool // the directory was not synced since the file was replaced
 }
 
 // OpenDisk reads the metadata file of a data directory. If the file is missing or does not belong to a cluster member,
-// the Disk is empty and takes the argument directory as its id. It then writes nothing until it is used.
+// the Disk is empty, and the last argument becomes the directory's id. The Disk then writes nothing until it is used.
 func OpenDisk(fsys vfs.FS, dir string, directory uint64) (*Disk, error) {
 	d := &Disk{
 		Self: control.Identity{Directory: directory}, CompactBytes: defaultCompactBytes,
@@ -231,7 +231,7 @@ func (d *Disk) Member() bool { return d.size > 0 }
 // Single reports whether the directory has the data of a single broker.
 func (d *Disk) Single() bool { return d.single }
 
-// Found founds a cluster: it makes the directory the only member, with m as the metadata.
+// Found creates a cluster: it makes the directory the only member, with m as the metadata.
 func (d *Disk) Found(m *meta.Image) error {
 	image, err := meta.EncodeImage(m)
 	if err != nil {

@@ -34,7 +34,7 @@ const (
 	sessionTicks  = 30
 	electionTicks = 10 // silence after which a follower gives up on its leader
 	// heartbeatTicks is the time between two Raft heartbeats. A broker sends its own heartbeat to the controller
-	// together with its Raft response, or else a tick later.
+	// whenever it responds to a Raft heartbeat, and one tick later if none arrives.
 	heartbeatTicks = 3
 )
 
@@ -51,9 +51,9 @@ type Node struct {
 	log  *slog.Logger
 	disk *Disk
 
-	raft    *raft.RawNode // nil from a disk failure until the time in retry
-	retry   time.Time
-	applied uint64 // index of the last entry applied to image
+	raft    *raft.RawNode // nil after a disk failure, until it is reopened
+	retry   time.Time     // when to reopen raft
+	applied uint64        // index of the last entry applied to image
 	members *raftpb.ConfState
 	image   *meta.Image
 
@@ -199,7 +199,7 @@ func (n *Node) Refused(now time.Time, addr string) {
 	}
 }
 
-// Report sets the report that heartbeats carry. If it has changed, a heartbeat is sent immediately.
+// Report sets the status report that this broker's heartbeats carry. A changed report is sent immediately.
 func (n *Node) Report(now time.Time, r control.Report) {
 	if !reflect.DeepEqual(r, n.heartbeat.Report) {
 		n.heartbeat.Report, n.beat = r, now

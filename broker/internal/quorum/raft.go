@@ -228,9 +228,9 @@ func (n *Node) setLeader(now time.Time, leader uint64) {
 	}
 	n.log.Info("this broker is the controller", "term", n.term)
 	n.controller = control.New(n.cfg.Control, now)
-	// Start the previous leader's session from its last contact. Other brokers get a fresh session, because only the
-	// previous leader was in regular contact with this node. Even a broker that once refused a connection may be back.
-	// If it is still dead, it will refuse the connection for this controller's first message.
+	// Only the previous leader was in regular contact with this node, so only its session counts from its last message.
+	// Every other broker gets a fresh session, even one that once refused a connection. If that broker is still dead,
+	// it will refuse the next connection too.
 	if p := n.peers[n.previous]; p != nil && p.dead {
 		n.controller.SilentSince(n.previous, time.Time{})
 	} else if p != nil {

@@ -35,8 +35,8 @@ func (a *account) wakeAll() {
 type claim struct {
 	kind   kind
 	tokens int
-	// The claim times out maxWait after the later of two times: the field from, and the end of the connection's
-	// throttle time.
+	// A claim waits at most maxWait. That limit counts from claim.from, or from the end of the connection's throttle
+	// time if that is later.
 	from     time.Time
 	maxWait  time.Duration
 	maxAhead int // give up at once if this many requests are queued; 0 means no limit

@@ -42,10 +42,10 @@ func (b *bucket) take(now time.Time, n float64) {
 // refund undoes take.
 func (b *bucket) refund(n float64) { b.zeroAt = b.zeroAt.Add(-b.cost(n)) }
 
-// prepay charges a deposit after take has taken n tokens. A client pays only after each request, so it stays ahead of
-// its quota by up to one request. If requests are larger than the burst, this lead is visible even in a one-minute
-// average. prepay cancels the lead by charging the excess over the burst in advance. The deposit is charged only once
-// until the bucket is full again.
+// prepay charges a deposit for a request of n tokens. A request is served before its debt is repaid, so a client is
+// always up to one request ahead of its quota. For requests larger than the burst, that would show even in a one-minute
+// average. So the part of a request that exceeds the burst is charged a second time, as a deposit. A client pays this
+// only once until its bucket is full again. prepay is called after [bucket.take].
 func (b *bucket) prepay(n float64) {
 	if more := min(b.cost(n)-b.burst, maxDeposit) - b.deposit; more > 0 {
 		b.zeroAt, b.deposit = b.zeroAt.Add(more), b.deposit+more

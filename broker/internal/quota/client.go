@@ -17,7 +17,7 @@ import (
 // maxName is the maximum length in bytes of a user name or client id in a quota. Longer client ids are truncated.
 const maxName = 1024
 
-// How long a request may wait beyond the throttle time that was last sent on its connection.
+// Limits on how long a request waits for its quota, on top of any throttle time already sent to the client.
 const (
 	// produceMaxWait is below the clients' request timeouts. Otherwise an overloaded quota would be spent on requests
 	// that clients have already abandoned and resent.
@@ -112,7 +112,7 @@ func isNoAcks(version int16, rest []byte) bool {
 	return bytes.HasPrefix(rest, []byte{0xff, 0xff, 0, 0})
 }
 
-// permissive reports whether a request changes topics in a version without THROTTLING_QUOTA_EXCEEDED (KIP-599).
+// permissive reports whether a request changes topics and is too old for the error THROTTLING_QUOTA_EXCEEDED (KIP-599).
 func permissive(key kmsg.Key, version int16) bool {
 	return key == kmsg.CreateTopics && version < 6 || key == kmsg.DeleteTopics && version < 5 ||
 		key == kmsg.CreatePartitions && version < 3

@@ -5,9 +5,9 @@
 //
 // The clients that share a quota have one account, a token bucket that may go into debt. A request is served when the
 // account has no debt, and the response's throttle time is the time needed to repay the new debt (KIP-219). A request
-// that arrives too early waits in the account's queue, so opening more connections gains a client nothing. A request
-// waits before its body is read ([Client.Admit]). A fetch waits later, because its cost is known only once its records
-// are found.
+// that arrives too early waits in the account's queue, so opening more connections gains a client nothing. Most
+// requests wait before their body is read ([Client.Admit]). A fetch waits after its records are found, because only
+// then is its cost known.
 //
 // Quotas apply per broker. The package starts no goroutine, and takes no lock for a client without a quota.
 package quota

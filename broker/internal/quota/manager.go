@@ -21,7 +21,7 @@ type Config struct {
 }
 
 const (
-	// maxAccounts limits the number of accounts under default quotas. Further clients share one account per default.
+	// maxAccounts limits the accounts (see [Manager]). Beyond it, new clients of a default quota share one account.
 	maxAccounts   = 50_000
 	sweepInterval = 5 * time.Second
 )

@@ -27,8 +27,8 @@ var kindNames = [kinds]string{
 	"connection_creation_rate", "max.connection.creation.rate",
 }
 
-// An identity names either one client or the clients that share an account (a token bucket). For an account, the fields
-// in which its clients may differ are empty.
+// An identity names either one client or the clients that share an account (a token bucket). For example, if all
+// clients of a user share an account, its identity has only the user.
 type identity struct{ user, clientID, ip string }
 
 // A match is how a quota's entity specifies one of its parts (user, client id or address): not at all, by name, or as
@@ -69,7 +69,7 @@ var levels = [...]level{
 	{ip: byDefault},
 }
 
-// without returns a copy of w in which each field is cleared if the level specifies that part as m.
+// without returns a copy of w without the fields for which the level has the match m.
 func (l level) without(m match, w identity) identity {
 	if l.user == m {
 		w.user = ""

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	maxSeries   = 1000 // further accounts are counted together, with the labels "*"
-	maxLabel    = 200  // bytes
+	maxSeries   = 1000 // limit on Prometheus series; further accounts share the labels "*"
+	maxLabel    = 200  // limit on a label value, in bytes
 	seriesLife  = 15 * time.Minute
 	logInterval = time.Minute // per series
 )
 
-// throttled counts and logs the throttling of each account, which is the token bucket of the clients that share a
-// quota.
+// throttled counts and logs how often each account is throttled. An account is the token bucket of the clients that
+// share a quota.
 type throttled struct {
 	log *slog.Logger
 

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// networkTime is a flat charge per request for reading and sending. That time cannot be measured, because work and
-	// waiting are mixed in it.
+	// networkTime is a flat charge per request for reading and sending. The real cost cannot be measured, because the
+	// broker cannot tell its own work from waiting for the network.
 	networkTime = 20 * time.Microsecond
 	// maxWorkDebt limits the debt under a request time quota. A connection may always send one request per window, so
 	// without a limit the debt could grow forever.
@@ -133,8 +133,7 @@ func (u *Usage) chargeWork(d time.Duration) {
 	})
 }
 
-// throttleTime returns the throttle time for one kind of quota, and records it on the connection. The argument most is
-// its upper limit.
+// throttleTime returns the throttle time for one kind of quota, up to a limit, and records it on the connection.
 func (u *Usage) throttleTime(k kind, most time.Duration) time.Duration {
 	return u.client.m.with(k, u.client.identity, func(a *account, now time.Time) time.Duration {
 		d := min(a.backlog(now), most)

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// readChunk is how much of a response must arrive within the timeout.
+// readChunk is the number of bytes of a response that must arrive within each timeout period.
 const readChunk = 1 << 20
 
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("millrace-follower"))

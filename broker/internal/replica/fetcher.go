@@ -193,8 +193,8 @@ func (f *fetcher) makeDue(r *replica) {
 func (f *fetcher) addPosition(req *kmsg.FetchRequest, r *replica) {
 	self, last := f.m.cfg.Member.Self.ID, isr.EndOf(r.Log)
 	r.throttled = false
-	// Check this after reading the log's end. The position sent to the leader must cover only records that are flushed
-	// and came from this leader.
+	// Check this only after reading the log's end. If the replica was replaced or had failed by the time of that read,
+	// the end may cover records that are not flushed or came from another leader.
 	if r.Gone() != nil || r.Failure() != nil {
 		f.session.forget(req, r.id())
 		return

@@ -25,8 +25,8 @@ func (t *Throttle) SetRate(rate int64) {
 	}
 }
 
-// Allowed returns how many bytes may be transferred now, capped at the argument. If the result is above 0, the caller
-// may transfer a whole batch even if it is larger.
+// Allowed returns how many of the requested bytes may be transferred now. If the result is above 0, the caller may
+// transfer a whole batch even if the batch is larger.
 func (t *Throttle) Allowed(most int) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()

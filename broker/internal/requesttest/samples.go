@@ -64,7 +64,7 @@ type sampler struct {
 	all     []Sample
 }
 
-// add adds a sample if R is the key's request type and the version is at least from.
+// add adds a sample if R is the key's request type and the request version is at least the given one.
 func add[R kmsg.Request](s *sampler, label string, from int16, change func(R)) {
 	if req, ok := s.key.Request().(R); ok && s.version >= from {
 		s.fill(req)

@@ -37,7 +37,7 @@ type Session struct {
 	mechanism string
 	exchange  exchange // nil: none is in progress
 	raw       bool     // messages arrive without a Kafka request header
-	verdict   string   // the text of the rejection, once the client is to be rejected
+	verdict   string   // the text to reject the client with; "" until the login has failed
 	over      bool
 
 	user  string

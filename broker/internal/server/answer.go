@@ -48,8 +48,8 @@ type answerBuffer struct {
 
 var answerBuffers = sync.Pool{New: func() any { return &answerBuffer{buf: make([]byte, 0, 16<<10)} }}
 
-// maxPooledBytes is the capacity of the largest buffer that is pooled. It also limits the length of a pooled list of
-// pieces, because each piece takes some bytes of the buffer for its header.
+// maxPooledBytes is the capacity of the largest buffer that is pooled. The pooled list of pieces needs no limit of its
+// own, because each piece has a header in the buffer.
 const maxPooledBytes = 1 << 20
 
 // A pieceResponse is a response that contains log slices and appends itself to an Answer.
@@ -95,8 +95,8 @@ func (a *Answer) Reserve(ctx context.Context, n int64) error {
 // size is the number of bytes to send.
 func (a *Answer) size() int { return len(a.Buf) + a.outside }
 
-// Settle replaces the reservation of [Answer.Reserve] with the actual length of Buf. It also stores that length in the
-// counter longest, if it is a new maximum.
+// Settle replaces the reservation of [Answer.Reserve] with the actual length of Buf. It also updates the given counter,
+// which tracks the longest length so far.
 func (a *Answer) Settle(longest *atomic.Int64) {
 	n := int64(len(a.Buf))
 	for old := longest.Load(); n > old && !longest.CompareAndSwap(old, n); old = longest.Load() {
@@ -256,8 +256,8 @@ func (c *Conn) write(ctx context.Context, b []byte) error {
 	return c.inChunks(ctx, len(b), func(at, least int) (int, error) { return c.nc.Write(b[at : at+least]) })
 }
 
-// A sender sends part of a response, starting at the position at. It must send at least the number of bytes in its
-// second argument, and returns how many it sent.
+// A sender sends part of a response. Its arguments are the position to start from and the minimum number of bytes to
+// send. It returns the number of bytes sent.
 type sender func(at, least int) (int, error)
 
 // inChunks calls the function send until n bytes are sent. Each chunk of writeChunk bytes must be sent within

@@ -63,7 +63,7 @@ const (
 // shortFrame is the length up to which one system call reads a frame together with its length prefix.
 const shortFrame = 4 << 10
 
-// writeChunk is how much of a response must be sent within RequestTimeout.
+// writeChunk is the number of bytes of a response that must be sent within each RequestTimeout.
 const writeChunk = 256 << 10
 
 var longAgo = time.Unix(1, 0)
@@ -234,8 +234,8 @@ func (c *Conn) readBody(ctx context.Context, f *frame, size int) error {
 	return nil
 }
 
-// readChunk reads n more bytes of a frame whose total length is size. The argument left is the time limit. If other
-// connections are waiting for memory, the limit is at most memory.HurryUp.
+// readChunk reads n more bytes of a frame whose total length is size. The argument left is the time that the read may
+// take. It is cut to memory.HurryUp if other connections are waiting for memory.
 func (c *Conn) readChunk(ctx context.Context, f *frame, n, size int, left time.Duration) error {
 	if c.in.Buffered() < n {
 		if err := c.deadline(ctx, left); err != nil {

@@ -11,8 +11,8 @@ import (
 // A frame is a raw request without its length prefix. Call the method done when buf is no longer needed.
 type frame struct {
 	buf     []byte
-	pooled  *[]byte // the result of memory.GetBuffer that buf came from; nil if the field buffers lent it
-	ahead   bool    // buf was lent by the field buffers, and the frame is still incomplete
+	pooled  *[]byte // buf's handle in the pool of memory.GetBuffer; nil if buf came from f.buffers
+	ahead   bool    // buf was borrowed from f.buffers ahead of the data, which is still arriving
 	buffers *memory.Frames
 	charge  *memory.FrameCharge
 	arrived time.Time // when its length prefix arrived

@@ -14,9 +14,9 @@ type Limits struct {
 	Total       int            // the maximum number of connections
 	PerListener map[string]int // the maximum by listener name
 	PerAddress  int
-	// Addresses overrides PerAddress for single addresses. These addresses are exempt from Total and PerListener as
-	// long as the broker has fewer than [Config.MaxConnections] connections, so that an administrator can undo a limit
-	// that is too low.
+	// Addresses overrides PerAddress for single addresses. These addresses may also exceed Total and PerListener, up to
+	// [Config.MaxConnections] connections in all. So an administrator can still connect to raise a limit that is too
+	// low.
 	Addresses map[netip.Addr]int
 
 	SendBuffer, ReceiveBuffer int // bytes; below 1, the operating system tunes them

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/memory"
 )
 
-// fewConnections is the number of connections up to which package beat aligns the timers of lookaheads, so that they
-// fire together. With more connections, so many timers firing at once would delay requests.
+// With up to fewConnections connections, the timers of all lookaheads are aligned to fire together, which saves thread
+// wake-ups. With more connections they are not, because so many timers firing at once would delay requests.
 const fewConnections = 128
 
 // untilCheck returns the time until a lookahead next checks its connection's request.
@@ -52,9 +52,9 @@ func newLookahead(read func() (frame, error), untilLook func() time.Duration) *l
 	return &lookahead{read: read, untilCheck: untilLook, next: make(chan readResult, 1)}
 }
 
-// allow lets the next frame be read while the given request is handled. For a produce or fetch request, the read starts
-// when the timer fires for the second time, at the latest. For other requests it starts at once. A running timer is not
-// reset, because setting a timer may also wake a thread.
+// allow lets the next frame be read while the given request is handled. The read starts at once, except during a
+// produce or fetch request, where it starts within two timer periods. A running timer is not reset, because setting a
+// timer may also wake a thread.
 func (a *lookahead) allow(request []byte) {
 	if len(request) >= memory.LongFrame {
 		WakePoller()
@@ -82,7 +82,7 @@ func (a *lookahead) check() {
 	a.startLocked()
 }
 
-// startLocked starts the read, if that is allowed. The method take or the method end later waits for it.
+// startLocked starts the read, if that is allowed. [lookahead.take] or [lookahead.end] later waits for it.
 func (a *lookahead) startLocked() {
 	if !a.allowed || a.started {
 		return

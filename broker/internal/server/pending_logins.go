@@ -28,7 +28,7 @@ type pendingLogin struct {
 	end context.CancelCauseFunc
 }
 
-// enter tracks a connection until it leaves or is evicted. An eviction calls the function end.
+// enter tracks a connection until it leaves or is evicted. An eviction calls the given cancel function.
 func (l *pendingLogins) enter(c *Conn, end context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 
 const canSendFile = true
 
-// sendFile uses sendfile(2) to send f from offset, straight from the page cache. It blocks until least bytes are sent,
-// and sends up to most if the socket buffer has space. It neither uses nor moves the file position, so concurrent sends
-// from one file are safe. The connection's write deadline applies.
+// sendFile uses sendfile(2) to send f from offset, straight from the page cache. The last two arguments are the minimum
+// and the maximum number of bytes: sendFile blocks until the minimum is sent, and sends more if the socket buffer has
+// space. It does not touch the file position, so concurrent sends are safe. The write deadline applies.
 func sendFile(to *net.TCPConn, f *os.File, offset int64, least, most int) (sent int, err error) {
 	out, err := to.SyscallConn()
 	if err != nil {

@@ -25,7 +25,7 @@ type Config struct {
 	RequestTimeout  time.Duration // for a whole request to arrive, and for progress in sending a response
 	FailureDelay    time.Duration // delay before a failed login is reported to the client
 	RequestMaxBytes int
-	RequestMemory   int64 // the limit for all requests; all long responses have a separate limit of this size
+	RequestMemory   int64 // limit for all requests together; long responses get a second such budget
 	MaxConnections  int   // see [Limits.Addresses]
 
 	Accepted, Refused *atomic.Uint64 // connection counters

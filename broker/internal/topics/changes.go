@@ -44,7 +44,7 @@ func (l changeLock) lock(ctx context.Context) error {
 
 func (l changeLock) unlock() { <-l }
 
-// The internal topics that are created on first use. A client that created one could write a coordinator's state.
+// The internal topics that are created on first use. Clients must not create them, or they could forge their contents.
 const (
 	TransactionState = "__transaction_state"
 	ShareState       = "__share_group_state"
@@ -155,7 +155,7 @@ func (r *Registry) makeTopic(ctx context.Context, t *Topic, tm meta.Topic) ([]*P
 	return parts, r.record(ctx, tm)
 }
 
-// AddPartitions adds partitions to a topic until it has n. In a cluster, assignment may have their replicas.
+// AddPartitions adds partitions to a topic until it has n. In a cluster, assignment may list the new ones' replicas.
 func (r *Registry) AddPartitions(ctx context.Context, name string, n int32, assignment [][]int32) error {
 	if r.cfg.Cluster {
 		return r.proposePartitions(ctx, name, n, assignment)
@@ -256,8 +256,8 @@ func removeLogs(parts []*Partition) error {
 	return errors.Join(errs...)
 }
 
-// record applies the record of a change in progress, even if its client has disconnected. After [meta.ErrNotDurable]
-// the caller completes the change, then returns the error.
+// record stores a change in the metadata, even if the client has disconnected. The error [meta.ErrNotDurable] means
+// that the record was applied, so the caller must complete the change before it returns that error.
 func (r *Registry) record(ctx context.Context, record meta.Record) error {
 	return r.meta.Apply(context.WithoutCancel(ctx), record)
 }

@@ -34,8 +34,8 @@ func (t *Topic) Factor() int {
 	return len(model.Replicas) - len(model.Removing)
 }
 
-// withPartitions returns the record of a topic, and those of its partitions from the index first on. Without an
-// assignment they get factor replicas each.
+// withPartitions returns the metadata records of a topic and of its partitions, starting at the given partition index.
+// If there is no assignment, the argument factor is the number of replicas of each partition.
 func withPartitions(m *meta.Image, tm meta.Topic, first int32, assignment [][]int32, factor int) (_ []meta.Record, err error) {
 	if len(assignment) == 0 {
 		if assignment, err = control.Place(m, tm.Partitions-first, factor); err != nil {

@@ -77,8 +77,8 @@ func (c *Configs) SetStatic(static map[string]string) {
 // A ConfigChange returns changed settings. It must not modify old.
 type ConfigChange func(old map[string]string) (map[string]string, error)
 
-// commit applies the record that decide returns, and then calls apply, unless dry is set. In a cluster the
-// topics have the new configs by then, since they follow the metadata.
+// commit applies the metadata record that the function decide returns, and then calls the function apply. If dry is
+// set, it calls only decide. In a cluster, the topics already have their new configs when apply runs.
 func (c *Configs) commit(ctx context.Context, dry bool, decide func(*meta.Image) (meta.Record, error), apply func() error) error {
 	if err := c.changes.lock(ctx); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (c *Configs) ChangeBroker(ctx context.Context, all bool, change ConfigChang
 	})
 }
 
-// configure applies configs to a topic and its logs. The caller holds changes or roles.
+// configure applies configs to a topic and its logs. The caller holds c.changes or c.roles.
 func (c *Configs) configure(t *Topic, defaults *conf.Defaults, set map[string]string) error {
 	now := defaults.ForTopic(maps.Clone(set))
 	t.conf.Store(now)

@@ -11,10 +11,9 @@ func (p *Partition) EpochAt(offset int64) int32 {
 	return p.Log.EpochAt(offset)
 }
 
-// EndOfEpoch returns the latest epoch that is not above epoch, and the offset at which the next one begins. The log
-// knows only epochs that have records. The current epoch ends at the log end offset, and so does an earlier epoch
-// without records that follows the last known one: a client that got that epoch for the log end (from ListOffsets) has
-// lost nothing.
+// EndOfEpoch returns the latest leader epoch that is not above the given one, and the offset at which it ends. The
+// current epoch ends at the log end offset. So does a past epoch that is newer than all records in the log. A client
+// may have got such an epoch from ListOffsets, and must not conclude that the log was truncated.
 func (p *Partition) EndOfEpoch(epoch int32) (found int32, end int64) {
 	logEnd := p.Log.LogEndOffset() // read before the epochs: an append may begin the current epoch
 	if epoch == p.Epoch {          // still growing

@@ -99,7 +99,7 @@ func (p *Partition) Reset(ctx context.Context, start int64) error {
 	return p.reopen(ctx, func() (*seglog.Log, error) { return p.Log.Reset(start) })
 }
 
-// reopen replaces p by a partition of the same state, with the log that open returns.
+// reopen replaces p by a partition of the same state, with the log that the callback returns.
 func (p *Partition) reopen(ctx context.Context, open func() (*seglog.Log, error)) error {
 	r := p.r
 	r.roles.Lock()

@@ -25,7 +25,7 @@ func (p *Partition) SetState(state meta.Partition) {
 	}
 }
 
-// Fetched notes that a follower has the leader's records from start to end. This broker must lead.
+// Fetched notes that a follower's log covers the offset range [start, end). This broker must be the leader.
 func (p *Partition) Fetched(who isr.Member, start, end int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -39,7 +39,7 @@ func (p *Partition) Fetched(who isr.Member, start, end int64) {
 	}
 }
 
-// Awaits reports whether the high watermark waits for a follower. This broker must lead.
+// Awaits reports whether the high watermark waits for a follower. This broker must be the leader.
 func (p *Partition) Awaits(follower int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -50,7 +50,7 @@ func (p *Partition) Awaits(follower int32) bool {
 func (p *Partition) tick(now time.Time) *isr.Proposal {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, l := range p.lists { // a concurrent append may have moved the log end before it takes p off the lists
+	for _, l := range p.lists { // a concurrent append may not have taken p off its watchlists yet
 		p.creditLocked(l)
 	}
 	p.lead.Tick(now, p.Log.LogEndOffset())
@@ -68,7 +68,7 @@ func (p *Partition) checkStalled() {
 	}
 }
 
-// anyInSyncLocked returns the first follower of the ISR that fits.
+// anyInSyncLocked returns the first follower in the ISR that satisfies the predicate.
 func (p *Partition) anyInSyncLocked(fits func(f *isr.Follower) bool) (id int32, ok bool) {
 	followers := p.lead.Followers()
 	for i := range followers {
@@ -79,8 +79,8 @@ func (p *Partition) anyInSyncLocked(fits func(f *isr.Follower) bool) (id int32, 
 	return 0, false
 }
 
-// AwaitDeletion blocks until all in-sync followers have deleted the records before start too. It returns the same
-// errors as [Partition.AwaitHighWatermark]. This broker must lead.
+// AwaitDeletion blocks until the log start offset of every in-sync follower has reached start. It returns the same
+// errors as [Partition.AwaitHighWatermark]. This broker must be the leader.
 func (p *Partition) AwaitDeletion(ctx context.Context, start int64) error {
 	count := func(n int) {
 		p.mu.Lock()
@@ -95,8 +95,8 @@ func (p *Partition) AwaitDeletion(ctx context.Context, start int64) error {
 	})
 }
 
-// Nearest returns an in-sync follower in rack from which a consumer can read at offset (KIP-392), unless the leader is
-// in that rack. This broker must lead.
+// Nearest returns an in-sync follower in the given rack that can serve a consumer at offset (KIP-392). It returns false
+// if the leader is in that rack itself. This broker must be the leader.
 func (p *Partition) Nearest(rack string, offset int64) (id int32, ok bool) {
 	inRack := func(id int32) bool {
 		b, _ := p.r.broker(id)
@@ -110,7 +110,7 @@ func (p *Partition) Nearest(rack string, offset int64) (id int32, ok bool) {
 	return p.anyInSyncLocked(func(f *isr.Follower) bool { return f.Start <= offset && offset <= f.End && inRack(f.ID) })
 }
 
-// Lags calls fn with the number of offsets that each follower lacks. This broker must lead.
+// Lags calls fn with the number of offsets that each follower lacks. This broker must be the leader.
 func (p *Partition) Lags(fn func(follower int32, lag int64)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

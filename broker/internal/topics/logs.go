@@ -36,8 +36,8 @@ func (r *Registry) openAll(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// warnOfMissing logs partitions without a directory. It must have been removed externally, because directories are
-// durable before the topic is in the metadata file.
+// warnOfMissing logs the partitions whose directory is missing. Someone else must have removed it, because the broker
+// makes directories durable before it adds the topic to the metadata file.
 func (r *Registry) warnOfMissing(t *Topic, n int32) {
 	for i := range int(n) {
 		dir := r.partitionDir(t.ID, i)
@@ -53,8 +53,8 @@ func openers(n int) int {
 	return min((n+each-1)/each, most)
 }
 
-// extend opens logs until t has the partitions of tm, and returns all partitions. It durably creates missing
-// directories. After an error it closes the logs that it has opened.
+// extend opens the logs that t lacks according to its metadata tm, and returns all partitions. It durably creates
+// missing directories. After an error it closes the logs that it has opened.
 func (r *Registry) extend(ctx context.Context, t *Topic, tm *meta.Topic) ([]*Partition, error) {
 	old := t.Partitions()
 	opened := make([]*Partition, int(tm.Partitions)-len(old))

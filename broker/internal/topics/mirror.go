@@ -39,8 +39,8 @@ func (p *Partition) Mirror(batches []byte) (bytes int, err error) {
 	return bytes, nil
 }
 
-// AbortMirrored aborts the open transactions of a mirror topic on its leader, because their markers will never arrive,
-// and calls [Partition.Secure]. If the topic stopped copying before the call, no source batch follows the markers.
+// AbortMirrored aborts the open transactions of a mirror partition, whose markers will never come from the source. It
+// must run on the leader. It first waits for running calls of [Partition.Mirror], and ends with [Partition.Secure].
 func (p *Partition) AbortMirrored(ctx context.Context) error {
 	if err := p.abortMirrored(); err != nil {
 		return err

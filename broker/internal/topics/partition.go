@@ -45,8 +45,8 @@ type Partition struct {
 	fsync    atomic.Bool   // only an fsync acknowledges records
 	broken   error         // why the log of the replica is not open
 	replaced chan struct{} // closed when another Partition replaces this one
-	// inherited is damage that was already known when the leader epoch began, so the replica has never fetched in this
-	// epoch.
+	// inherited is damage that was found before this leader epoch began. If it is set, the replica has never fetched in
+	// this epoch.
 	inherited error
 
 	writing sync.RWMutex // shared by writes to the log; taken before mu
@@ -54,18 +54,18 @@ type Partition struct {
 	mu          sync.Mutex
 	lead        *isr.Leader // nil unless this broker leads; the pointer never changes
 	state       meta.Partition
-	local       int64 // this node has acknowledged all records before it
+	local       int64 // the offset up to which this replica satisfies the flush policy
 	hw          int64
 	stable      int64 // last stable offset
-	visible     int64 // approximate bytes appended in this run that are below the high watermark
-	stableBytes int64 // the same for the last stable offset
+	visible     int64 // see [Partition.VisibleBytes]
+	stableBytes int64 // the same, for read_committed consumers
 	waiters     waiters
 	tails       waiters     // waiters that watch the log's offsets: see WatchLog
 	lists       []watchlist // the watchlists that hold it
 	deleting    int         // calls of AwaitDeletion in progress
-	gone        error       // why it accepts no more writes; written under writing too
+	gone        error       // why it accepts no more writes; changing it also needs the lock p.writing
 
-	unsettled bool // the next report examines it; guarded by mu too
+	unsettled bool // the next report to the controller examines it; guarded by mu too
 }
 
 // newPartition returns a partition in the given state, with log as its replica unless log is nil. hw is an earlier high
@@ -110,8 +110,8 @@ func (p *Partition) State() meta.Partition {
 	return p.state
 }
 
-// Failure returns the error that blocks appends to this broker's replica until it is reopened, or nil. Damage is
-// reported by [Partition.Damage] instead, because it is no reason to drain the whole broker.
+// Failure returns the disk error that blocks appends to this broker's replica until it is reopened, or nil. Such an
+// error makes the broker hand over all its partitions. Damaged data does not, and is reported by [Partition.Damage].
 func (p *Partition) Failure() error {
 	switch {
 	case p.Log != nil:
@@ -122,11 +122,11 @@ func (p *Partition) Failure() error {
 	return p.broken
 }
 
-// fsyncFailed reports whether a failed fsync has closed the log. If reopened in this run, the log would wrongly look
-// healthy.
+// fsyncFailed reports whether a failed fsync has closed the log. Such a log must not be reopened before the broker
+// restarts, because it would wrongly look healthy.
 func (p *Partition) fsyncFailed() bool { return errors.Is(p.broken, seglog.ErrLogFailed) }
 
-// writable returns why the leader can't append, or nil. The caller holds writing.
+// writable returns why the leader can't append, or nil. The caller holds p.writing.
 func (p *Partition) writable() error {
 	if p.gone == nil && p.lead == nil {
 		return ErrNotLeader

@@ -24,7 +24,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
-// recentBytes holds two batches of 1 KiB for each of 2000 partitions.
+// recentBytes is the size of the cache of recent batches: two batches of 1 KiB for each of 2000 partitions.
 const recentBytes = 4 << 20
 
 // Errors of the registry. Each maps to a Kafka error code.
@@ -83,7 +83,7 @@ type Registry struct {
 	closed   bool                      // guarded by roles
 	applied  atomic.Int64              // the metadata offset that the partitions have applied
 	fault    atomic.Pointer[time.Time] // time of the last failed disk write
-	online   time.Time                 // owned by Report: when all replicas last had leaders, or it last logged that some have none
+	online   time.Time                 // owned by Report: when the delay for the next leaderless warning began
 	reopened time.Time                 // owned by Report: when it last tried to reopen logs
 
 	repairs repairs
@@ -134,7 +134,7 @@ func CheckDir(fsys vfs.FS, dir string, member bool) error {
 		return nil
 	}
 	remedy := "restore it, or start in another directory"
-	if member { // a restored copy would lack later Raft votes
+	if member { // a backup of the file would lack later Raft votes
 		remedy = "a member of a cluster must not restore it; with an empty data directory the broker copies all data from the other brokers"
 	}
 	return fmt.Errorf("%s holds topics, but the file %q beside it is missing: %s", logs, meta.FileName, remedy)
@@ -197,12 +197,12 @@ func (r *Registry) removeLeftOvers() error {
 	return r.cfg.FS.SyncDir(r.cfg.Dir)
 }
 
-// Version returns a number that grows when topics or partitions are added or deleted. A cache must read it before it
-// reads the topics: the cache may then be newer than its version, but never older.
+// Version returns a number that grows when topics or partitions are added or deleted. Code that caches the topics must
+// call Version before it reads them, so that an outdated cache never looks current.
 func (r *Registry) Version() uint64 { return r.version.Load() }
 
-// Revision returns a number that grows when partitions of a cluster change other than through a request to them:
-// through the metadata, retention or replacement. Code that skips idle partitions must then examine all of them.
+// Revision returns a number that grows when partitions of a cluster may have changed without a request: by a metadata
+// change, retention, or the replacement of a [Partition]. Code that skips idle partitions must then examine them all.
 func (r *Registry) Revision() uint64 { return r.revision.Load() }
 
 // publish makes t visible to requests, with parts as its partitions.

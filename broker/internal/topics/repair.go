@@ -26,7 +26,7 @@ import (
 const (
 	// asideSuffix is added to the name of a damaged replica's directory.
 	asideSuffix = ".damaged"
-	// salvageAfter is how long a new copy must be stalled before it reads from the old one.
+	// salvageAfter is how long a new replica must be stalled before it reads from the old directory (a salvage).
 	salvageAfter = 2 * time.Second
 	// salvageBytes is the most that one salvage reads.
 	salvageBytes = 8 << 20
@@ -171,9 +171,9 @@ func (p *Partition) finishRepair(ctx context.Context, now time.Time, progress *r
 	return false
 }
 
-// salvage extends the replica with intact batches of its old copy. Both must have the same leader epoch before those
-// batches, so the result is a log that this broker once had, and the next fetch shows whether it diverges from the
-// leader's.
+// salvage extends the replica with intact batches from the old directory. It requires that both logs have the same
+// leader epoch just before those batches, which shows that the batches continue the new log. If they differ from the
+// leader's batches, the next fetch detects that.
 func (p *Partition) salvage(ctx context.Context, aside string) {
 	r := p.r
 	if _, closed := seglog.ClosedAt(r.cfg.FS, aside); !closed { // recovery might truncate it

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// faultTime is how long a broker drains after a disk write has failed.
+	// faultTime is how long a broker hands its partitions to others (drains) after a disk write has failed.
 	faultTime = 5 * time.Second
 	// reopenPause is the time between two attempts to open the logs that failed to open.
 	reopenPause = time.Second
-	// offlineNotice is the time after which partitions without a leader are logged, and between two such lines.
+	// offlineNotice is the delay before each warning about partitions without a leader.
 	offlineNotice = 10 * time.Second
 )
 
@@ -52,8 +52,8 @@ func (p *Partition) logEnd() control.LogEnd {
 	return l
 }
 
-// Report has the leaders check for lagging followers, and returns the report for the controller. Its phase is Serving,
-// or Draining if the disk is failing. Only one goroutine may call it.
+// Report checks the partitions that this broker leads for lagging followers, and returns the report for the controller.
+// The report's phase is Serving, or Draining if the disk is failing. Only one goroutine may call it.
 func (r *Registry) Report(ctx context.Context, now time.Time) control.Report {
 	report := control.Report{Phase: control.Serving, Applied: r.applied.Load()}
 	report.Damaged = r.repairAll(ctx, now)

@@ -161,8 +161,8 @@ func (r *Registry) openReplica(t *Topic, index int32) (*seglog.Log, error) {
 	return log, nil
 }
 
-// successor is newPartition for a log whose opening returned err. After any error the partition has no log, and
-// [Registry.Report] retries unless an fsync has failed.
+// successor creates the partition for a new state. log and err are the results of opening its log. After any error the
+// partition has no log, and [Registry.Report] tries to open it again, unless an fsync has failed.
 func (r *Registry) successor(ctx context.Context, t *Topic, state meta.Partition, log *seglog.Log, hw int64, err error) *Partition {
 	if err == nil {
 		p, failed := r.newPartition(ctx, t, state, log, hw)

@@ -11,10 +11,10 @@ import (
 )
 
 // syncs reports whether the partition, in the given state, acknowledges records only after an fsync. Within a leader
-// epoch this can become false but not true, because removing a replica ends the epoch.
+// epoch the result may turn false, when replicas are added. It never turns true, since removing one ends the epoch.
 //
-// The transaction state topic is exempt: its coordinator itself makes the records durable that a commit depends on.
-// Syncing its other records would nearly double the cost of a commit.
+// The transaction state topic is exempt, because its coordinator syncs the records that a commit depends on. Syncing
+// the other records too would nearly double the cost of a commit.
 func (p *Partition) syncs(state *meta.Partition) bool {
 	cfg, unreplicated := &p.r.cfg, len(state.Replicas)-len(state.Adding) <= 1
 	return cfg.Flush.Mode == seglog.FlushBatch || cfg.SyncUnreplicated && unreplicated && p.Topic.Name != TransactionState
@@ -26,8 +26,8 @@ func (p *Partition) FlushIsDue() bool {
 	return p.fsync.Load() || p.Log.LogEndOffset()-p.Log.FlushedOffset() >= p.Topic.Config().FlushMessages
 }
 
-// Flush syncs the log up to end, if that is due. ctx must not end when the client disconnects: others wait
-// for the high watermark too.
+// Flush syncs the log up to the offset end, if a sync is due. ctx must outlive the client's connection, because other
+// clients wait for the same sync to advance the high watermark.
 func (p *Partition) Flush(ctx context.Context, end int64) error {
 	if !p.FlushIsDue() {
 		return nil

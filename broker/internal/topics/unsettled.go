@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// A report examines only the unsettled partitions: those with something to report, or with a follower that may lag. So
-// idle partitions cost little.
+// The broker regularly reports the state of its partitions to the controller. A report examines only the unsettled
+// partitions: those with something to report, or with a follower that may lag. So idle partitions cost little.
 
 // fullScanPause is the time after which a report examines all partitions anyway, to find logs that have failed in the
 // background.

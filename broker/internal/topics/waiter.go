@@ -4,8 +4,8 @@ package topics
 
 import "sync/atomic"
 
-// A Waiter waits until the high watermarks of partitions move. A fetch without enough data and a produce with
-// acks=all have one. Each time it is woken, it checks its own condition again.
+// A Waiter waits until the high watermarks of partitions move. It is used by fetches that lack data, and by produce
+// requests with acks=all. After each wake-up, the request checks its own condition again.
 type Waiter struct {
 	// Wake gets a value when a watermark has moved. Its capacity is 1: a move during
 	// the check is not missed, and a partition never blocks on a waiter.
@@ -18,9 +18,8 @@ type Waiter struct {
 // NewWaiter returns a waiter that watches no partition yet.
 func NewWaiter() *Waiter { return &Waiter{Wake: make(chan struct{}, 1)} }
 
-// NewByteWaiter returns a waiter that sleeps until the given number of further bytes is visible, as
-// [Partition.VisibleBytes] counts them. The partitions update the count, so the cost of a wait depends on the appends,
-// not on the number of partitions.
+// NewByteWaiter returns a waiter that sleeps until the given number of further bytes is visible (see
+// [Partition.VisibleBytes]). Each partition reports its new bytes to the waiter, so a wait never polls all partitions.
 func NewByteWaiter(bytes int64, committed bool) *Waiter {
 	w := NewWaiter()
 	w.committed = committed
@@ -84,7 +83,7 @@ func (p *Partition) Watch(w *Waiter) {
 	p.waiters.add(w)
 }
 
-// WatchBytes is Watch for a waiter of [NewByteWaiter]. It counts the bytes since [Partition.VisibleBytes] has returned seen.
+// WatchBytes is Watch for a [NewByteWaiter]. It counts bytes beyond an earlier result of [Partition.VisibleBytes].
 func (p *Partition) WatchBytes(w *Waiter, seen int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

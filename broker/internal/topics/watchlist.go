@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/broker/internal/isr"
 )
 
-// A Watchlist holds idle partitions until they change, each with a value that the owner chooses. A change is a move of
-// the high watermark, a call of DeleteRecords, the partition's closing or replacement and, for a follower's list, an
-// append. A change takes the partition off the list, so an abandoned list adds no cost to later appends. The zero value
-// is empty.
+// A Watchlist holds the idle partitions of a consumer or follower, each with a value that the list's owner chooses. A
+// partition leaves the list as soon as it changes, so an abandoned list does not slow later appends. A partition
+// changes when its high watermark moves, when DeleteRecords is called, and when it is closed or replaced. For a
+// follower's list, an append is a change too. The zero value is empty.
 type Watchlist[T any] struct {
 	mu      sync.Mutex // taken after Partition.mu
 	held    map[*Partition]T
@@ -44,7 +44,7 @@ type Seen struct {
 	Offset                  int64 // of the next record that it wants
 }
 
-// Add puts p on the list. It returns false if p is gone, p has changed since seen, or the list is closed.
+// Add puts p on the list. It returns false if p is gone, p differs from the reader's view, or the list is closed.
 func (l *Watchlist[T]) Add(p *Partition, seen Seen, value T) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -133,8 +133,8 @@ func (l *Watchlist[T]) release(p *Partition) {
 	}
 }
 
-// creditLocked passes the last fetch of the follower that owns l to p's leader state. It returns false for a consumer's
-// list.
+// creditLocked counts the last fetch of l's owner as a fetch of p, if the owner is a follower. It returns false if the
+// owner is a consumer.
 func (p *Partition) creditLocked(l watchlist) (follower bool) {
 	last := l.lastFetch()
 	if last.happened() {

@@ -11,8 +11,8 @@ func (p *Partition) advanceLocked() {
 	}
 }
 
-// raiseLocked advances the high watermark to hw. The byte counters grow by at least one with each move, even if the
-// bytes were counted at an earlier move.
+// raiseLocked advances the high watermark to hw. [Partition.VisibleBytes] is an estimate, which may already include the
+// new records. It still grows by at least one byte, so that waiting fetches notice the move.
 func (p *Partition) raiseLocked(hw int64) {
 	if hw <= p.hw || p.gone != nil {
 		return
@@ -29,7 +29,7 @@ func (p *Partition) raiseLocked(hw int64) {
 	p.leaveListsLocked()
 }
 
-// HighWatermark returns the offset below which all records are acknowledged. A follower's lags behind the leader's.
+// HighWatermark returns the offset below which all records are acknowledged. On a follower it lags behind the leader.
 func (p *Partition) HighWatermark() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -50,8 +50,8 @@ func (p *Partition) Stable() int64 {
 	return max(p.stable, p.Log.LogStartOffset())
 }
 
-// VisibleBytes returns how many bytes have passed below the high watermark in this run or, with committed, below the
-// last stable offset. A waiting fetch learns from its growth how much it could return.
+// VisibleBytes estimates how many bytes have become readable. If the argument is true, it counts for read_committed
+// consumers. Only its growth has a meaning: a waiting fetch learns from it how much new data there is.
 func (p *Partition) VisibleBytes(committed bool) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,7 +71,7 @@ func (p *Partition) AwaitHighWatermark(ctx context.Context, end int64) error {
 	return p.await(ctx, func() (bool, error) { return p.hw >= end, nil })
 }
 
-// AwaitInSync is [Partition.AwaitHighWatermark] that gives up with [ErrUnderMinISR].
+// AwaitInSync is like [Partition.AwaitHighWatermark], but returns [ErrUnderMinISR] if too few replicas are in sync.
 func (p *Partition) AwaitInSync(ctx context.Context, end int64) error {
 	return p.await(ctx, func() (bool, error) {
 		if p.hw < end && p.state.UnderMinISR() {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/broker/internal/meta"
 )
 
-// maxModels limits the stored users that one login examines to find a model for its decoy.
+// maxModels limits how many stored users are examined to find a credential that a decoy can imitate.
 const maxModels = 64
 
 // javaSalt is the alphabet of the salts that Java clients generate.
@@ -41,7 +41,7 @@ func (m Mechanism) decoy(image *meta.Image, name string) meta.Credential {
 	return meta.Credential{Salt: salt, Iterations: model.Iterations}
 }
 
-// model picks the stored credential for a decoy to imitate; lot is a random number.
+// model picks the stored credential that a decoy imitates. The argument lot is a random number that decides the pick.
 func (m Mechanism) model(image *meta.Image, lot uint64) meta.Credential {
 	var models []meta.Credential
 	seen := 0

@@ -97,8 +97,8 @@ func (m Mechanism) Verify(c meta.Credential, messages string, proof []byte) (sig
 	return m.mac(c.ServerKey, messages), true
 }
 
-// Prepare returns the records that the metadata needs before the first login. One is the [meta.DecoyKey]. If the
-// metadata has no users, further records create users with the given passwords.
+// Prepare returns the metadata records that must be applied before the first login. They set the [meta.DecoyKey] and,
+// if there are no users yet, create users with the given passwords.
 func Prepare(image *meta.Image, passwords map[string]string) (records []meta.Record, err error) {
 	if image.DecoyKey == nil {
 		records = append(records, meta.DecoyKey{Key: []byte(rand.Text())})
@@ -137,8 +137,8 @@ func newUser(name, password string) (meta.User, error) {
 	return u, nil
 }
 
-// HasPassword reports whether a user has a password under one of the mechanisms. It does the same work
-// if there is no such user.
+// HasPassword reports whether password is the user's password under any mechanism. It does the same work for an unknown
+// user, so its timing does not reveal which users exist.
 func HasPassword(image *meta.Image, name, password string) bool {
 	for _, m := range mechanisms {
 		stored, _ := m.Lookup(image, name)

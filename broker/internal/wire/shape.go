@@ -8,8 +8,7 @@ import (
 	"math"
 )
 
-// MaxElements limits the total number of array elements in one request. For comparison, a fetch of ten thousand
-// partitions has about ten thousand.
+// MaxElements limits the total number of array elements in one request. A fetch needs about one per partition.
 const MaxElements = 200_000
 
 // kind is the type of a field. For a type of fixed width, the value is that width in bytes.
