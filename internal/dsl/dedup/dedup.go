@@ -3,10 +3,9 @@
 // Package dedup holds the state of DropDuplicates and Throttle: it remembers for a limited time which records an
 // operator has let pass.
 //
-// A mark is the entry that is stored for a key when one of its records passes. The operator's time is the highest
-// timestamp that it has seen, ignoring those too far in the future, and is divided into periods. A mark is a row of a
-// window store, in the window of the period in which it was made. Marks therefore expire with their segment, without
-// timers or tombstones.
+// When a record passes, the operator stores a mark for its key. The operator's time is the highest timestamp that it
+// has seen, ignoring those too far in the future. That time is divided into periods of equal length. Marks are rows of
+// a window store with one window per period, so the store expires them in bulk, without timers or tombstones.
 //
 // Under at-least-once, a changelog may contain marks of records whose offsets were never committed and whose results
 // were lost. When such a record is processed again, its own mark must not cause it to be dropped. So each mark
@@ -81,7 +80,7 @@ type Test = func(key []byte, timestamp int64) (bool, error)
 var ErrTooLate = errors.New("the record may be a duplicate of one that is no longer remembered")
 
 // First returns the test of DropDuplicates for n, whose store (see [AddStore]) must keep two periods. A record passes
-// unless another record with its key has passed less than one period before its timestamp, or later.
+// if its key has no mark, or if its timestamp is at least one period later than the time in the mark.
 //
 // A record that is older than both periods may duplicate one whose mark has expired. The test returns [ErrTooLate] for
 // it, unless passLate is set.
@@ -121,13 +120,13 @@ func (m *marker) first(key []byte, timestamp int64) (bool, error) {
 	return m.store.Put(key, start, m.mark(max(now, timestamp)), now)
 }
 
-// blocks reports whether c holds the mark of another record that passed later than one period before timestamp.
+// blocks reports whether c holds a mark that makes a record with the given timestamp a duplicate. See [First].
 func (m *marker) blocks(c *statestore.Cell[mark], timestamp int64) bool {
 	return c.OK && timestamp-c.Value.n < m.period && !m.uncommitted(c.Value)
 }
 
-// Count returns the test of Throttle for n. A record passes if fewer than most records with its key have passed in the
-// current period.
+// Count returns the test of Throttle for n. The argument most is the number of records per key that pass in each
+// period.
 func Count(env plan.Env, n *plan.Node, most int64) Test {
 	m := open(env, n.Name)
 	return func(key []byte, timestamp int64) (bool, error) { return m.count(key, timestamp, most) }
@@ -163,8 +162,8 @@ func (m *marker) mark(n int64) mark {
 	return mark{n, c.Position(), uint32(xxhash.Sum64String(c.Topic)), m.runID}
 }
 
-// uncommitted reports whether old was made in an earlier run of the task by the current record or a later record of its
-// partition.
+// uncommitted reports whether the mark old comes from work that was never committed: an earlier run of the task made it
+// for the current record, or for a later record of the same partition.
 func (m *marker) uncommitted(old mark) bool {
 	if old.runID == m.runID {
 		return false

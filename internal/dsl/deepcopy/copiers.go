@@ -77,7 +77,7 @@ func message(v reflect.Value, _ int) {
 	}
 }
 
-// dynamicCopiers caches the copiers for values found in interfaces, by the value's type and the keeper's type.
+// dynamicCopiers caches the copiers that dynamic builds, by the value's type and the type keeper.
 var dynamicCopiers sync.Map
 
 // dynamic returns a copier for an interface value. It copies the parts of the value that a value of type keeper can
@@ -92,7 +92,7 @@ func dynamic(keeper reflect.Type) copier {
 			panic(cycleError(t))
 		}
 		key := [2]reflect.Type{t, keeper}
-		if keeper.Kind() == reflect.Interface && t.Implements(keeper) { // it can keep the whole value
+		if keeper.Kind() == reflect.Interface && t.Implements(keeper) { // a keeper can hold the whole value
 			key[1] = t
 		}
 		known, ok := dynamicCopiers.Load(key)

@@ -13,11 +13,12 @@ import (
 )
 
 // Of returns a function that copies an A so that the copy shares no mutable memory with the original. It returns nil if
-// assignment already does that. If reflection cannot reach all mutable memory of an A, Of uses fallback; if that is
-// nil, the unreachable memory stays shared.
+// assignment already does that. If reflection cannot reach all mutable memory of an A, the function fallback makes the
+// copy. Without a fallback, the unreachable memory stays shared.
 func Of[A any](fallback func(A) A) func(A) A { return Parts[A](fallback) }
 
-// Parts is [Of] for those parts of a V that an A can refer to. The other parts stay shared, and keep their identity.
+// Parts is [Of] for a value of type V that is added to an aggregate of type A. It copies only the parts of the value
+// that an A can refer to. The other parts stay shared.
 func Parts[V, A any](fallback func(A) A) func(V) V {
 	var opaque func(any)
 	if fallback != nil {
@@ -33,8 +34,8 @@ func Parts[V, A any](fallback func(A) A) func(V) V {
 	}
 }
 
-// InPlace is [Parts] without type parameters. fallback and the result take a pointer, and replace the value by its
-// copy.
+// InPlace is [Parts] without type parameters. The fallback and the returned function each take a pointer to a value,
+// and replace the value by its copy.
 func InPlace(t, aggregate reflect.Type, fallback func(p any)) func(p any) {
 	var opaque copier
 	if fallback != nil {
@@ -150,8 +151,8 @@ type planner struct {
 	copiers   map[reflect.Type]*copier // includes copiers under construction, for recursive types
 }
 
-// keeps reports whether the aggregate can refer to the memory that a t refers to: by a reference of the same type, by an
-// interface, or by the address of a part of that memory.
+// keeps reports whether the aggregate can retain the memory that a value of type t refers to. It can if it has a
+// reference of the same type, an interface that t implements, or a pointer to a part of that memory.
 func (p *planner) keeps(t reflect.Type) bool {
 	r, ok := referenceOf(t)
 	if !ok || p.wanted[r] {

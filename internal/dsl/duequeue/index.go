@@ -2,9 +2,9 @@
 
 // Package duequeue is an in-memory priority queue of keys, ordered by due time and then by their bytes.
 //
-// New keys are appended to an unsorted list. Only when the smallest key of that list is needed is the list sorted into
-// a run, and the runs are merged through a heap. So all keys of a window are sorted in one go, and are read from
-// consecutive memory.
+// New keys are appended to an unsorted list. That list is sorted only when its smallest key is needed. It then becomes
+// a sorted run, and a heap merges the runs. So all keys of a window are sorted in one go, and are read from consecutive
+// memory.
 package duequeue
 
 import (
@@ -52,8 +52,8 @@ func (x *Index) Add(at int64, key []byte) {
 	x.len++
 }
 
-// Shrink frees the memory of removed keys and the spare capacity for future keys. After a sort, each of the two can be
-// as large as the memory in use.
+// Shrink frees the memory of removed keys, and spare capacity. After a sort, either can be as large as the memory in
+// use.
 func (x *Index) Shrink() {
 	x.unsorted.shrink()
 	x.spare, x.sortedBytes = nil, 0
@@ -80,8 +80,8 @@ func (x *Index) First() (at int64, key []byte) {
 	return timeOf(e), e[timeLen:]
 }
 
-// Later returns the keys that probably follow the first n. They are determined at each iteration, when the index must
-// not be empty.
+// Later returns an iterator over the keys that probably follow the first n. The iterator looks at the index anew each
+// time that it runs, and the index must not be empty then.
 func (x *Index) Later(n int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		r := x.firstRun()
@@ -183,8 +183,8 @@ func (x *Index) sortNew() {
 	heap.Push(&x.runs, r)
 }
 
-// emptyRun returns a run with capacity for n entries of size bytes in total. It reuses the spare run, unless that is
-// much larger.
+// emptyRun returns a run with capacity for n entries and the given total size in bytes. It reuses the spare run, unless
+// that is much larger.
 func (x *Index) emptyRun(n, size int) *run {
 	r := x.spare
 	if x.spare = nil; r != nil {

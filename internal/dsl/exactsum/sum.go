@@ -21,8 +21,8 @@ type Sum struct {
 	nonFinite [3]int64  // how many values are NaN, +Inf and -Inf
 }
 
-// unknownCount is the count for a NaN or infinity that came from an unknown number of values. Removals never bring it
-// down to 0.
+// unknownCount is used in Sum.nonFinite when a sum resumes from a NaN or an infinity, and does not know how many values
+// caused it. It is so large that removals never bring it down to 0.
 const unknownCount = 1 << 60
 
 // Set makes s a copy of from, reusing the memory of s.
@@ -31,7 +31,7 @@ func (s *Sum) Set(from Sum) {
 	*s = from
 }
 
-// Resume prepares s to continue from result. If result is not the last result of s, s is reset to exactly result.
+// Resume prepares s to continue from a stored result. If the last result of s differs, s is reset to the stored one.
 func (s *Sum) Resume(result float64) {
 	if s.result == result || math.IsNaN(s.result) && math.IsNaN(result) {
 		return

@@ -137,7 +137,7 @@ func (c *rowCall[K, V, S, V2]) Run(ctx context.Context) (err error) {
 	if !r.value.OK {
 		r.timestamp = 0
 	}
-	// The next call must see what it would read from the store, wherever a batch ends.
+	// Treat a null as no row, as the store does, so that the end of a batch does not change what the next call sees.
 	if isNull := c.caller.isNull; !c.draft.OK || isNull != nil && isNull(c.draft.Value) {
 		c.draft = opt.V[S]{}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// entryOf returns the entry of a child node, for records of the given types. On a delayed edge it copies and holds each
-// record.
+// entryOf returns the entry of a child node, for records of the given types. If the child is a [plan.Delayed], the
+// entry copies each record and holds it on a delayedEdge.
 func entryOf(out any, types Types) Entry {
 	d, ok := out.(plan.Delayed)
 	if !ok {
@@ -35,7 +35,7 @@ func Keep(t *statestore.Type, place, p any) any {
 	return place
 }
 
-// A delayedEdge bypasses a concurrent operator. Its records wait, so that they do not overtake that operator's results.
+// A delayedEdge runs parallel to a concurrent operator. Its records wait, so as not to overtake that operator's.
 type delayedEdge struct {
 	next  Entry
 	types Types

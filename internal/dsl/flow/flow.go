@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A Record is a record on an edge. Key, Value and Old are pointers to values of the edge's [Types]. They belong to the
-// sender, and are valid until the receiver returns. The receiver must not modify what they point to. No node runs again
-// before it has returned, so each node needs only one buffer for each part of its results.
+// A Record is a record on an edge of the graph. Key, Value and Old are pointers to values of the edge's [Types]. Those
+// values belong to the sender, and are valid until the receiver returns. The receiver must not modify them. A node is
+// never re-entered, so it can reuse one buffer each for the Key, Value and Old of its results.
 //
 // In the changes of a table, Value is the new row and Old the previous one; nil means no row. A table that emits on
 // commit, or that has no store, omits Old if no operator needs it. A tombstone has no Value either.
@@ -78,9 +78,8 @@ func Fan(env plan.Env, n *plan.Node, types Types, outs []any) Entry {
 	}
 }
 
-// Guard wraps next for an operator n that has more to do after next returns: to emit more records, or to call a
-// function of the program. Guard recovers a downstream panic and applies its error policy, so that the panic does not
-// abort the operator.
+// Guard wraps the entry next so that a downstream panic is recovered and handled by the error policy. An operator n
+// needs it if it has more to do after next returns, such as emitting more records or calling a function of the program.
 func Guard[R any](env plan.Env, n *plan.Node, next func(R) error) func(R) error {
 	at, id := env.At(), int32(n.ID)
 	return func(r R) (err error) {
@@ -99,9 +98,9 @@ type Build = func(env plan.Env, n *plan.Node, next Entry) Entry
 
 // Then adds an operator after s. Its results have the types out, and no known serdes.
 //
-// The operator passes a failure to env.Failed, which applies the error policy and returns nil to continue. An error
-// that the entry returns stops processing. A panic unwinds the stack to the nearest Guard or Fan upstream, so an
-// operator whose last action is not its call of next must wrap next in [Guard].
+// The operator passes a failure to env.Failed, which applies the error policy and returns nil to continue. If the entry
+// returns an error, processing stops. A panic unwinds the stack to the nearest Guard or Fan upstream, so an operator
+// that has work left after calling next must wrap next in [Guard].
 func (s Stream) Then(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
 	return s.ThenDirect(op, name, out, func(env plan.Env, n *plan.Node, next Entry) Entry {
 		here, entry := PlaceOf(env, n), build(env, n, next)
@@ -124,8 +123,9 @@ func (s Stream) TryThenDirect(op, name string, out Types, build func(env plan.En
 	return Stream{T: s.T, Node: plan.GraphOf(s.T).Add(n, s.Node), Types: out, Rekeyed: s.Rekeyed}
 }
 
-// ThenWithLate is ThenDirect for an operator with a second output, for input records that arrive too late. They are
-// counted. use receives their stream when the operator is defined. If use is nil, build receives a nil entry for them.
+// ThenWithLate is ThenDirect for an operator with a second output, named by the string aside, for input records that
+// arrive too late. Those records are counted. The function use is called at once with their stream. If it is nil, there
+// is no second output, and build receives a nil entry for it.
 func (s Stream) ThenWithLate(op, name, aside string, types Types, use func(Stream), build func(env plan.Env, n *plan.Node, next, aside Entry) Entry, stores ...*plan.Store) Stream {
 	out := s.ThenDirect(op, name, types, func(env plan.Env, n *plan.Node, next Entry) Entry { return build(env, n, next, nil) }, stores...)
 	if use == nil {
@@ -133,7 +133,7 @@ func (s Stream) ThenWithLate(op, name, aside string, types Types, use func(Strea
 	}
 	n := out.Node
 	side := Stream{T: s.T, Node: n}.Then(aside, "", s.Types, PassOn)
-	n.Make = func(env plan.Env, outs []any) (any, error) { // the first child is side
+	n.Make = func(env plan.Env, outs []any) (any, error) { // outs[0] is the output for late records
 		late := Guard(env, n, entryOf(outs[0], s.Types))
 		return build(env, n, Fan(env, n, types, outs[1:]), func(r Record) error {
 			env.Aside(n)
@@ -147,7 +147,7 @@ func (s Stream) ThenWithLate(op, name, aside string, types Types, use func(Strea
 // PassOn builds an operator that does nothing.
 func PassOn(_ plan.Env, _ *plan.Node, next Entry) Entry { return next }
 
-// Like returns s with the serdes of from. It is for the result of an operator that keeps both types.
+// Like returns s with the serdes of another stream. It is for the result of an operator that keeps both types.
 func (s Stream) Like(from Stream) Stream {
 	s.Keys, s.Values = from.Keys, from.Values
 	return s

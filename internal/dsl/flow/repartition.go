@@ -28,8 +28,8 @@ func (s Stream) RepartitionAll(name string) Stream {
 	return s.repartition(name, 0, true)
 }
 
-// InOrder returns s for an operator that depends on record order. If s turns out to run ahead of a loop in the
-// topology, it is routed through a repartition topic: see [plan.Detour].
+// InOrder returns s for an operator that depends on record order. If the finished topology shows that the records of s
+// would reach the operator too early, they are routed through a repartition topic: see [plan.Detour].
 func (s Stream) InOrder() Stream {
 	out := s
 	out.Detour = func(name string) *plan.Node { return s.RepartitionAll(name).Node }
@@ -40,8 +40,8 @@ func (s Stream) InOrder() Stream {
 // code pointer, which closures with different variables share. The result is only for comparison.
 func FuncID[F any](f F) any { return *(*unsafe.Pointer)(unsafe.Pointer(&f)) }
 
-// RepartitionBy is Repartition by a computed key. by is the [FuncID] of the key function, and selectKey adds the
-// operator that calls it. selectKey is not called if s already goes through the topic with the same function.
+// RepartitionBy is Repartition by a computed key. The argument by is the key function's [FuncID]. selectKey adds the
+// operator that computes the key; it is not called if s already goes through the topic with the same key function.
 func (s Stream) RepartitionBy(name string, by any, key *statestore.Type, selectKey func() Stream) Stream {
 	g := plan.GraphOf(s.T)
 	first := g.Route(name)
@@ -80,7 +80,7 @@ func (s Stream) repartition(name string, partitions int32, nullKeys bool) Stream
 	return Stream{T: s.T, Node: route.Source, Types: s.Types, Keys: keys, Values: values}
 }
 
-// withoutNullKeys drops records with a null key, unless an operator that shares the route later needs them.
+// withoutNullKeys drops records with a null key, unless another operator that shares the topic needs them.
 func (s Stream) withoutNullKeys(keys serdecore.Untyped, route *plan.Route) Stream {
 	out := s.Then("filter", "", s.Types, func(env plan.Env, n *plan.Node, next Entry) Entry {
 		if !route.DropsNullKeys {

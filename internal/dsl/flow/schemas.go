@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Sources and sinks whose serdes have a schema registry are wrapped here, so that others pay nothing per record.
+// This file wraps the sources and sinks whose serdes use a schema registry, so that the others pay nothing per record.
 
-// readsSchemas sets up the stream of a source that may use a schema registry. Downstream operators inherit the
-// application's own variant of the serdes, which never registers under the topic's subjects.
+// readsSchemas sets up the stream of a source that may use a schema registry. Downstream operators inherit copies of
+// the serdes that belong to the application, so they never register a schema under the source topic's subjects.
 func (s Stream) readsSchemas() Stream {
 	n, uses := s.Node, plan.GraphOf(s.T).Schemas
 	n.KeySchema, n.ValueSchema = s.Keys.Link(), s.Values.Link()
@@ -26,15 +26,15 @@ func (s Stream) readsSchemas() Stream {
 	return s
 }
 
-// readSchemaHeaders makes a source prepend schema-id headers to the key and value before it decodes them.
+// readSchemaHeaders makes a source prepend any schema ids from the headers to the key and value before decoding.
 func readSchemaHeaders(n *plan.Node) {
 	build := n.Input
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		in, err := build(env, outs)
 		j, decode, take := &schemaPrefixer{node: n}, in.Decode, in.Take
 		in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) { return decode(j.prefix(r), before) }
-		// The source would copy the headers of the prefixed record, but processors also see the headers of the fetched
-		// record.
+		// The source would copy only the headers of the prefixed record. Processors also see those of the fetched
+		// record, which must therefore stay valid if a downstream operator retains headers.
 		in.BorrowsHeaders = in.BorrowsHeaders && n.HeadersBorrowed()
 		if take != nil {
 			in.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {
@@ -77,8 +77,8 @@ func writesSchemas(t *processor.Topology, n *plan.Node, role schemabinding.Role,
 	}
 }
 
-// withoutSchemaHeaders removes the schema-id headers for the parts that n decodes or encodes. Consumers trust such a
-// header more than the id in the payload.
+// withoutSchemaHeaders removes the schema-id header of the key or the value, if n has a schema for that part. A stale
+// header would mislead consumers, which trust it more than the id in the payload.
 func withoutSchemaHeaders(n *plan.Node, next Entry) Entry {
 	if !n.HasSchemas() {
 		return next
@@ -94,7 +94,7 @@ func withoutSchemaHeaders(n *plan.Node, next Entry) Entry {
 	}
 }
 
-// bySubject returns the entry of a dynamic sink that encodes each record under the subjects of its chosen topic.
+// bySubject returns the entry of a sink that chooses a topic per record, and uses that topic's registry subjects.
 func bySubject(env plan.Env, n *plan.Node, keys, values serdecore.Untyped, choose func(Record) string, outputOf func(topic string) (plan.Output, error)) Entry {
 	entries, here := map[string]Entry{}, PlaceOf(env, n)
 	return func(r Record) error {

@@ -15,7 +15,7 @@ import (
 )
 
 // KeySerde returns the serde of s's keys for stores and internal topics. If none was set, it is found by type. A type
-// without a serde is a topology error, in which what names the user of the serde.
+// without a serde is a topology error. The string what says in that error which store or topic needs the serde.
 func (s Stream) KeySerde(what string) serdecore.Untyped {
 	Check(s.T, storeformat.CheckKeys(s.Keys.Name))
 	return forInternalUse(s.T, find(s.T, s.Keys, s.Key, true, what), true)
@@ -26,8 +26,8 @@ func (s Stream) ValueSerde(what string) serdecore.Untyped {
 	return Values(s.T, s.Values, s.Value, what)
 }
 
-// Values returns a value serde for stores and internal topics: known if it is valid, and otherwise the default for the
-// type.
+// Values returns a value serde for stores and internal topics: the serde known if it is valid, and otherwise the
+// default for the type.
 func Values(t *processor.Topology, known serdecore.Untyped, of *statestore.Type, what string) serdecore.Untyped {
 	values := HashedValues(t, known, of, what)
 	if values.Err == nil {

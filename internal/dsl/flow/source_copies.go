@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/rawbytes"
 )
 
-// planCopies decides which strings and byte slices need no allocation of their own, from the [plan.Use] of the
-// downstream operators.
+// planCopies decides which decoded strings and byte slices need no allocation of their own. That depends on what the
+// downstream operators do with them: see [plan.Use].
 func (s *source) planCopies() {
 	s.plainKeys, s.plainValues = s.keys.Traits().DecodesVerbatim, s.values.Traits().DecodesVerbatim
 	s.keepsHeaders = s.node.HeadersKept()
@@ -28,8 +28,8 @@ func (s *source) borrowsHeaders() bool {
 	return !s.node.Extracts && s.wanted == nil && (s.keepsHeaders || s.node.HeadersBorrowed())
 }
 
-// wipingKeys wipes each key after its record is processed, so that tests catch an operator that retains a key against
-// its [plan.Use].
+// wipingKeys overwrites each key after its record is processed. Tests thus catch an operator that retains a key
+// although its [plan.Use] promises not to.
 func wipingKeys(key any, next Entry) Entry {
 	target := rawbytes.TargetOf(key)
 	return func(r Record) error {

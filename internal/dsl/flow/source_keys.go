@@ -34,15 +34,15 @@ func DeclarePartitioner(g *plan.Graph, source *plan.Node, declared topic.Partiti
 	source.Partitioner = p
 }
 
-// zeroKey returns [plan.Node.ZeroKey] for a source. Serdes with different names may write the same bytes, so an encoded
-// sample is a better comparison than the name.
+// zeroKey returns [plan.Node.ZeroKey] for a source: a sample key by which the key encodings of two sources are
+// compared. Comparing names would not do, because serdes with different names may write the same bytes.
 func zeroKey(keys serdecore.Untyped, internal bool) func() []byte {
 	return sync.OnceValue(func() []byte {
 		defer func() { _ = recover() }() // a serde need not work on a zero value
 		switch {
 		case keys.Link() != nil: // encoding would call the registry
 			return []byte("with a schema")
-		case Windowed(keys.Type.Reflect()) && keys.Suffix == 0 && !internal: // its producer may have partitioned by the inner key
+		case Windowed(keys.Type.Reflect()) && keys.Suffix == 0 && !internal: // its producer may have hashed the key without the window
 			return nil
 		}
 		b, err := keys.Encode(someKey(keys.Type))

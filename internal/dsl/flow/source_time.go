@@ -10,18 +10,18 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Timing says where a source's records get their event time. If neither function is set, it is the record timestamp.
+// Timing says where a source's records get their event time. Without By and Field, it is the record's timestamp.
 type Timing struct {
 	// By overrides Field. It returns ms since the Unix epoch, or a negative number to drop the record. partitionTime is
 	// the highest earlier time in the record's partition, or -1.
 	By func(r Record, partitionTime int64) int64
-	// Field is never called with a null. Declared also says that the program relies on the timestamps.
+	// Field is never called with a null. Declared without a Field says that the program relies on the timestamps.
 	topicdef.EventTime
 }
 
 func (t *Timing) extracts() bool { return t.By != nil || t.Field != nil }
 
-// describe records the timing in a source node. partial says that the source does not decode all records.
+// describe records the timing in a source node. The flag partial says that the source does not decode all records.
 func (t *Timing) describe(n *plan.Node, partial bool) {
 	n.Extracts, n.DeclaresTime = t.extracts(), t.Declared || t.extracts()
 	if t.By == nil && !partial {

@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// tombstones is the route of the tombstones that a source's value type cannot represent. If neither field is set, they
-// are dropped.
+// tombstones says where a source sends tombstones if its value type cannot represent them. If neither field is set, the
+// source drops them.
 type tombstones struct {
 	next    Entry
-	blocked error // why they cannot reach an operator that needs them
+	blocked error // set if an operator needs the tombstones, but they cannot reach it
 }
 
 func tombstonesOf(env plan.Env, g *plan.Graph, source *plan.Node, types Types) tombstones {

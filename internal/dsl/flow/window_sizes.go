@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// CheckWindowSizes reports a topology error if the sides of a join have time windows of different sizes. left and right
-// are the names of their key serdes. An encoded key holds only its window's start, so different windows with the same
-// start would match.
+// CheckWindowSizes reports a topology error if the sides of a join have time windows of different sizes. Such windows
+// would match wrongly, because an encoded key holds only its window's start. The arguments left and right are the names
+// of the sides' key serdes.
 func CheckWindowSizes(t *processor.Topology, left, right string) {
 	if l, r := windowSize(left), windowSize(right); l != 0 && r != 0 && l != r {
 		plan.GraphOf(t).Fail(plan.Site(), "the sides of the join have windows of different sizes, %s and %s, so their keys are never equal: "+

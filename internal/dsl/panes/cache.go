@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/pointers"
 )
 
-// A block of level n is the merge of 8^n consecutive panes, starting at a multiple of 8^n. Level 0 is the panes
-// themselves.
+// A pane is a partial aggregate that several windows share. A block of level n is the merge of 8^n consecutive panes,
+// starting at a multiple of 8^n. Level 0 is the panes themselves.
 const (
 	levelBits  = 3
 	blockParts = 1 << levelBits
@@ -36,10 +36,10 @@ type Cache[A any] struct {
 // A tree holds the cached blocks and panes of one key.
 type tree[A any] struct {
 	levels []level[A] // from level 1 on
-	slots  []slot[A]  // may be empty; Window uses one half for the panes before the blocks, and the other for the panes after them
+	slots  []slot[A]  // half for the panes before the blocks, half for those after them; may be empty
 
 	middle   Part[A] // the merge of the last window's blocks
-	from, to int64   // the panes in middle
+	from, to int64   // middle covers the panes [from, to)
 }
 
 // slotsFrom returns the slots from the i-th on, if there are any.
@@ -56,8 +56,8 @@ type block[A any] struct {
 	bytes int64
 }
 
-// NewCache returns an empty cache. reserve reports whether the cache may use the given total number of bytes. weigh
-// returns the number of bytes that a value refers to.
+// NewCache returns an empty cache. The function reserve reports whether the cache may use the given total number of
+// bytes. The function weigh returns the number of bytes that a value refers to.
 func NewCache[A any](m *Merger[A], reserve func(bytes int64) bool, weigh func(A) int) *Cache[A] {
 	if pointers.None(reflect.TypeFor[A]()) {
 		weigh = nil
@@ -65,7 +65,7 @@ func NewCache[A any](m *Merger[A], reserve func(bytes int64) bool, weigh func(A)
 	return &Cache[A]{merger: m, reserve: reserve, weigh: weigh, keys: map[string]*tree[A]{}}
 }
 
-// Window merges the panes of a key's window. All panes before the last must stay unchanged until [Cache.Forget].
+// Window merges the panes of a key's window. Until [Cache.Forget] is called, only the window's last pane may change.
 func (c *Cache[A]) Window(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	if w.Last-w.First < blockParts {
 		return c.merger.Each(w, read)
@@ -89,9 +89,8 @@ func (c *Cache[A]) Window(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	return c.end(&s, t.slotsFrom(blockParts+w.Last-to), w, read)
 }
 
-// addMiddle adds the blocks for the panes [from, to) to s. They stay the same for several windows, so their merge is
-// cached. That is not done for values with pointers: their merge may be as large as all its parts, which would be held
-// and copied once more.
+// addMiddle adds the blocks for the panes [from, to) to s. Several consecutive windows have the same blocks, so it
+// caches their merge. It does not for values with pointers, whose merge may be as large as all the blocks together.
 func (c *Cache[A]) addMiddle(s *sum, t *tree[A], from, to int64, read Reader[A]) error {
 	if c.weigh != nil || to-from <= blockParts {
 		return c.addBlocks(s, t, from, to, read)
@@ -130,7 +129,7 @@ func (c *Cache[A]) end(s *sum, slots []slot[A], w Span, read Reader[A]) (Part[A]
 	}
 	c.merger.add(s, &p)
 	result := c.merger.end(s)
-	if w.Whole && len(slots) > 0 { // only after the merge: a panic in Join undoes the pane's last record
+	if w.Whole && len(slots) > 0 { // not before the merge: if Join panics, the pane's last record is undone
 		slots[0] = slot[A]{p, w.Last + 1}
 	}
 	return result, nil

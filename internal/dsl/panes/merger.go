@@ -48,7 +48,7 @@ func (m *Merger[A]) Each(w Span, read Reader[A]) (Part[A], error) {
 	return m.end(&s), nil
 }
 
-// A sum is an unfinished merge. Its operands are on the Merger's stack.
+// A sum is an unfinished merge. Its operands are on the stack Merger.values.
 type sum struct {
 	parts, values    int
 	start, timestamp int64

@@ -4,13 +4,13 @@ package panes
 
 import "unsafe"
 
-// In a store the panes of a key are far apart, and each costs a lookup. So the cache also keeps the single panes that
-// the next window needs, in an array of slots. Slots save less than blocks do, and with many keys the store makes
-// better use of the memory, so their share is limited. Values with pointers get no slots, because measuring their size
-// can cost more than the lookups.
+// A pane is a partial aggregate that several windows share. Reading one from the store costs a lookup, so the cache
+// keeps the panes for a key's next window in an array of slots. Slots get only a share of the cache's memory: they save
+// fewer lookups than the merged blocks of cache.go, and with many keys the store makes better use of the memory. Values
+// with pointers get no slots, because measuring their size can cost more than the lookups.
 
 const (
-	minSlots           = 3  // reading fewer panes costs less than looking up their key in the cache
+	minSlots           = 3  // a window with fewer panes gets no slots: reading them is cheaper than using the cache
 	slotsShare         = 8  // keys get slots until the cache has reached 1/slotsShare of its limit
 	denialsPerEviction = 64 // one key is evicted after this many windows were denied slots
 )
@@ -21,8 +21,8 @@ type slot[A any] struct {
 	end int64 // the pane's number + 1; 0: the slot is empty
 }
 
-// Each is [Merger.Each] with the key's panes cached in slots. All panes before the last must stay unchanged until
-// [Cache.Forget].
+// Each is [Merger.Each] with the key's panes cached in slots. Until [Cache.Forget] is called, only the window's last
+// pane may change.
 func (c *Cache[A]) Each(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	n := w.Last - w.First
 	if n < minSlots || c.weigh != nil {
@@ -51,7 +51,7 @@ func (c *Cache[A]) Each(key []byte, w Span, read Reader[A]) (Part[A], error) {
 	return c.end(&s, t.slots[i:], w, read)
 }
 
-// addPanes adds the panes [from, to) to s. It caches them at the start of slots, which may be empty.
+// addPanes adds the panes [from, to) to s. It caches as many of the first ones as there are slots.
 func (c *Cache[A]) addPanes(s *sum, slots []slot[A], from, to int64, read Reader[A]) error {
 	for i := range int(to - from) {
 		if i < len(slots) {

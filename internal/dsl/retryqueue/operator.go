@@ -96,7 +96,7 @@ type operator struct {
 	here         flow.Place
 	entry        flow.Entry
 	queue        *queue
-	record       flow.Record // the current new record
+	record       flow.Record // the current record, if it is not a retry
 	buf          []byte
 }
 

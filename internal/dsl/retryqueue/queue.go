@@ -85,7 +85,7 @@ func (q *queue) enter(number int64, r *row) {
 	q.task.Waiting(q.waiting)
 }
 
-// leave removes a row that was the first of its key.
+// leave removes a row that was first in line for its key.
 func (q *queue) leave(t *ticket, r *row) error {
 	if t.next != nil {
 		heap.Push(&q.first, t.next)
@@ -93,7 +93,7 @@ func (q *queue) leave(t *ticket, r *row) error {
 		delete(q.last, string(r.record.Key))
 	}
 	if q.waiting--; q.waiting == 0 {
-		q.first, q.last = nil, nil // frees the memory of an outage
+		q.first, q.last = nil, nil // frees the memory that was needed during an outage
 	}
 	q.task.Waiting(q.waiting)
 	return q.store.Delete(t.number, r.record.Timestamp)
@@ -141,7 +141,7 @@ func (q *queue) giveUp(cause error) error {
 
 var errBehind = errors.New("an earlier record of its key has failed")
 
-// add stores the current new record for a retry. failure is nil if the record was not attempted.
+// add stores the current new record for a retry. The error failure is nil if the record has not been tried yet.
 func (q *queue) add(failure error) error {
 	r, err := q.newRow()
 	if err != nil {
@@ -174,7 +174,7 @@ func (q *queue) newRow() (r row, err error) {
 }
 
 // queueBehind queues the current new record after the waiting records of its key. It then retries up to two due
-// records. Without that, a key whose records arrive faster than they are retried would never catch up.
+// records, so that the queue can shrink even while new records keep arriving.
 func (q *queue) queueBehind() error {
 	if err := q.add(nil); err != nil {
 		return err

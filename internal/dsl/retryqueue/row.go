@@ -32,8 +32,8 @@ const (
 
 var errRow = fmt.Errorf("record that waits for a retry: %w", statestore.ErrDamaged)
 
-// rows returns the serde of the store's values. Its name includes the names of the input's encodings, so that a change
-// of these is detected.
+// rows returns the serde of the store's values. Its name includes the names of the input's key and value encodings, so
+// that the store detects a change of either.
 func rows(keys, values string) serde.Serde[[]byte] {
 	s := serde.Bytes
 	s.Name = fmt.Sprintf("retry(%s,%s)", keys, values)
@@ -52,7 +52,7 @@ func (r *row) sourceKind() byte {
 	return ownSource
 }
 
-// size returns an upper bound of the encoded length, whatever due and tries become.
+// size returns an upper bound of the encoded length, which holds for any later values of r.due and r.tries.
 func (r *row) size() int {
 	n := 4*binary.MaxVarintLen64 + len(r.topic) + recordSize(&r.record)
 	if r.sourceKind() == ownSource {

@@ -2,9 +2,9 @@
 
 // Package rowcache is a lock-free cache for the rows of a table that one goroutine writes and many read.
 //
-// Each slot of the hash table points to a chain of immutable entries. On a miss, a reader reads the row and adds it
-// only if the slot has not changed since before the read. The writer replaces the chains of changed keys with a new
-// marker entry. So a row that was read before a change is either removed or never added.
+// Each slot of the hash table points to a chain of immutable entries. On a miss, a reader fetches the row, and adds it
+// only if the slot has not changed meanwhile. When a key changes, the writer replaces its slot's chain with a new
+// marker entry. So a row that was fetched before a change is either removed or never added.
 package rowcache
 
 import (
@@ -20,8 +20,8 @@ const (
 	minCapacity = 256 << 10
 	// bytesPerSlot is the approximate size of a small row.
 	bytesPerSlot = 128
-	// A cache that cannot grow is emptied once it has rejected this many times its capacity, because the set of hot
-	// keys may have changed.
+	// A cache that cannot grow is emptied once the rows that did not fit add up to this many times its capacity,
+	// because the set of hot keys may have changed.
 	maxRejectedCapacities = 4
 )
 
@@ -68,8 +68,8 @@ func (t *table[R]) slot(hash uint64) *atomic.Pointer[entry[R]] {
 	return &t.slots[hash&uint64(len(t.slots)-1)]
 }
 
-// Get returns the row of key. On a miss it calls read, which returns the row and the number of bytes that the row
-// points to.
+// Get returns the row of key. On a miss it calls the function read, which returns the row and the number of bytes that
+// the row points to.
 func (c *Cache[R]) Get(key []byte, read func(key []byte) (row R, bytes int, err error)) (R, error) {
 	t, hash := c.table.Load(), c.hash(key)
 	slot := t.slot(hash)
@@ -103,9 +103,9 @@ func (c *Cache[R]) Forget(keys iter.Seq[[]byte]) {
 	t.used.Add(-freed)
 }
 
-// Fit enlarges a full cache, and shrinks one whose memory budget was reduced. A resized cache is empty. reserve reports
-// whether the cache may use the given total number of bytes. outgrown is the previous capacity if rows were rejected
-// for lack of space, else 0.
+// Fit enlarges a full cache, and shrinks one whose memory budget was reduced. A resized cache is empty. The function
+// reserve reports whether the cache may use the given total number of bytes. The result outgrown is the previous
+// capacity if some rows did not fit, and otherwise 0.
 func (c *Cache[R]) Fit(reserve func(bytes int64) bool) (outgrown int64, enlarged bool) {
 	t := c.table.Load()
 	capacity, rejected := t.capacity, t.rejected.Load()

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// AppendBytes appends len(b)+2 as a uvarint and then b, or just 0 if ok is false.
+// AppendBytes appends len(b)+2 as a uvarint and then b. If ok is false it appends only 0. The prefix 1 is for nulls.
 func AppendBytes(dst, b []byte, ok bool) []byte {
 	if !ok {
 		return append(dst, 0)
@@ -46,7 +46,7 @@ func AppendAt(dst []byte, values *serdecore.Untyped, p any) ([]byte, error) {
 	return withLength(dst, b, err)
 }
 
-// withLength inserts the length prefix of the value that was appended to dst to give b.
+// withLength inserts the length prefix of a value into b, which is dst with that value appended.
 func withLength(dst, b []byte, err error) ([]byte, error) {
 	if err != nil {
 		return dst, err

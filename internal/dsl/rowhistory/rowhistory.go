@@ -3,10 +3,10 @@
 // Package rowhistory keeps earlier versions of a table's rows, for an operator that looks rows up while the table runs
 // ahead of it in event time. See [plan.Node.KeepEarlier].
 //
-// A turn is the position of a record in event-time order, as bytes that sort in that order. For each change, the store
-// keeps the change's turn and the row that it replaced. The rows of a key form a queue, and a lookup removes the rows
-// up to its own turn. So the operator never sees an older version after a newer one, whatever the turns of its records.
-// docs/reference/store.md describes the format.
+// A turn is the position of a record in event-time order, as bytes that sort in that order. For each change of the
+// table, the store keeps the change's turn and the row that the change replaced. The kept rows of a key form a queue. A
+// lookup for a record removes the rows up to the record's turn, so the operator never sees an older version after a
+// newer one. docs/reference/store.md describes the format.
 package rowhistory
 
 import (
@@ -20,8 +20,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// numberBytes is the size of the sequence number that follows the table's key in a store key. Number 0 is the key's
-// head.
+// numberBytes is the size of the sequence number that follows the table's key in a store key. The number 0 is for the
+// key's [head].
 const numberBytes = 8
 
 // sweptAtOnce is how many rows one call of Sweep reads.
@@ -90,8 +90,8 @@ func (r *Rows) setHead(key []byte, h head, timestamp int64) error {
 	return r.store.Put(r.at(key, 0), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(bytes.Clone(h.turn), h.first), h.end), timestamp)
 }
 
-// Add records a change of key. change is the turn followed by the replaced row, and the store retains the slice. If the
-// turn precedes that of the key's last change, the order is broken, and all earlier rows of the key are dropped.
+// Add records a change of key. The slice change holds the turn and then the replaced row, and the store retains it. If
+// the turn is earlier than the key's last one, Add first drops all rows of the key, to keep the queue in order.
 func (r *Rows) Add(key, change []byte, timestamp int64) error {
 	h, err := r.head(key)
 	if err == nil && bytes.Compare(change[:plan.TurnBytes], h.turn) < 0 {
@@ -103,7 +103,7 @@ func (r *Rows) Add(key, change []byte, timestamp int64) error {
 	return r.push(key, h, change, timestamp)
 }
 
-// Append is Add for a reader that consumes every change with At. It keeps all rows, whatever their turns.
+// Append is Add for a caller that consumes every change with [Rows.At]. It drops no rows, whatever their turns.
 func (r *Rows) Append(key, change []byte, timestamp int64) error {
 	h, err := r.head(key)
 	if err != nil {

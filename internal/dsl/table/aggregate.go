@@ -60,7 +60,7 @@ type aggregation struct {
 	updater   Updater
 	nullKey   func(any) bool // nil if the key type has no null
 	nullValue func(any) bool // nil if the value type has no null
-	sums      *exactSums     // nil if the updater does not round
+	sums      *exactSums     // nil unless the updater sums floats, which it must round
 	old, now  any            // reused buffers for results
 
 	store *statestore.KeyValueCore
@@ -87,7 +87,7 @@ func (a *aggregation) drops(r *flow.Record) bool {
 	return true
 }
 
-// result returns the result after r, or nil to delete the row. lent says that other operators may still hold old.
+// result returns the result after r, or nil to delete the row. If lent is true, others may hold the old result.
 func (a *aggregation) result(r *flow.Record, old any, lent bool) (_ any, err error) {
 	var ok bool
 	if a.sums == nil {

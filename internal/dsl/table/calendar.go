@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 )
 
-// longestClockChange is the most that a time zone's clock change can lengthen a calendar window, in ms.
+// longestClockChange is the most by which a clock change in a time zone can lengthen a calendar window, in ms.
 const longestClockChange = int64(24 * time.Hour / time.Millisecond)
 
 // neededByCalendar returns how long after its start a calendar window may accept records, in ms.
@@ -34,7 +34,7 @@ func (c *calendar) bounds(at int64) (start, end int64) {
 	return start, end
 }
 
-// lastEnded returns the latest time whose window ends at or before closed. It is negative if there is none.
+// lastEnded returns the latest time whose window ends at or before the given time. It is negative if there is none.
 func (c *calendar) lastEnded(closed int64) int64 {
 	if closed < 0 {
 		return closed

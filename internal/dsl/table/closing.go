@@ -18,11 +18,11 @@ type closeScanner struct {
 	next int64 // the earliest wall-clock time of the next scan
 }
 
-// newCloseScanner resumes from the last committed scan. seen is the highest time that the store has seen, and grace is
-// how long a window stays open after its end.
+// newCloseScanner resumes from the last committed scan. The argument seen is the highest time in the store, and grace
+// is how long a window stays open after its end.
 //
-// If the store has seen a time but no scan is committed, then results were emitted in another mode, or the offsets were
-// set externally. The windows that had closed by seen then count as emitted.
+// A store may have rows although no scan was committed: results were emitted in another mode, or the offsets were set
+// externally. The windows that had closed by the time seen then count as emitted.
 func newCloseScanner(env plan.Env, name string, seen, grace int64) closeScanner {
 	c := closeScanner{env: env, done: env.Observed(&plan.Node{Name: plan.Emitted(name)})}
 	if *c.done == plan.NoTime && seen != statestore.NoTime {
@@ -31,7 +31,8 @@ func newCloseScanner(env plan.Env, name string, seen, grace int64) closeScanner 
 	return c
 }
 
-// closingRows describes the rows of a window store. The operator needs a row until doneAfter past the row's time.
+// closingRows describes the rows of a window store for a rescale. A row is obsolete once the time of the last scan is
+// doneAfter ms past the row's time.
 func closingRows(name string, suffix int, o Options, doneAfter int64) plan.Rows {
 	rows := plan.Rows{Suffix: suffix}
 	if o.Emit == window.OnClose {
@@ -51,8 +52,8 @@ func (c *closeScanner) before(length int64) int64 {
 	return *c.done - length
 }
 
-// upTo returns the time up to which windows are closed, given the time at that follows from the grace period. Emitted
-// windows stay closed, even if a new version of the program has a longer grace period.
+// upTo returns the time up to which windows are closed: its argument, or the time of the last scan if that is later. So
+// emitted windows stay closed, even if a new version of the program has a longer grace period.
 func (c *closeScanner) upTo(at int64) int64 {
 	if c.done == nil {
 		return at
@@ -60,8 +61,8 @@ func (c *closeScanner) upTo(at int64) int64 {
 	return max(at, *c.done)
 }
 
-// beginScan reports whether the caller should scan up to the time to, and records the scan if so. Only scans that a
-// record triggers are limited by the emit interval.
+// beginScan reports whether the caller should scan up to the given time, and records the scan if so. The emit interval
+// limits only the scans that a record triggers.
 func (c *closeScanner) beginScan(to int64, afterRecord bool) bool {
 	if interval := c.env.EmitInterval(); interval > 0 && afterRecord {
 		now := c.env.WallTime()

@@ -23,8 +23,8 @@ import (
 // AggregateCount adds an aggregation of a grouped stream over count windows, with a store of that name.
 //
 // If the aggregates can be merged, the windows overlap and only complete windows are emitted, the store holds one
-// aggregate per pane: the largest slice of records that every window is a multiple of. A record then updates one pane.
-// Otherwise the store holds one aggregate per window.
+// aggregate per pane. A pane is a run of records whose length is the greatest common divisor of the windows' size and
+// step. A record then updates one pane. Otherwise the store holds one aggregate per window.
 func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.Count, updater Updater, merge Merging[A], options *Options) *Table {
 	o := *options
 	what := fmt.Sprintf("store %q", name)
@@ -87,9 +87,9 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 
 // A countAggregation is an aggregation over count windows in one task.
 //
-// The windows and the records of a key are numbered from 0, and window w starts with record w*every. The store holds
-// numbered pieces. A piece is the aggregate of one window or, if unit is not 0, of one pane of unit records. Each key
-// also has a head row with its counters.
+// The windows and the records of a key are numbered from 0, and window w starts with record w*c.every. The store holds
+// numbered pieces. A piece is the aggregate of one pane of c.unit records, or of one window if c.unit is 0. Each key
+// also has a head: a row with its counters. A cell is the entry of a row in the store's cache.
 //
 // The program's functions run before a record changes any state, so a function that fails leaves the state unchanged.
 type countAggregation[K, A any] struct {
@@ -98,7 +98,7 @@ type countAggregation[K, A any] struct {
 	node                       *plan.Node
 	nullKey                    func(K) bool   // nil if K has no null
 	nullValue                  func(any) bool // nil if the value type has no null
-	ownKey                     K              // a copy of a borrowed key
+	ownKey                     K              // a copy of a key whose memory the source will reuse
 	size, every, unit, orAfter int64
 	length                     int64 // records from the start of one piece to the start of the next
 	updater                    typedUpdater[A]
@@ -214,8 +214,8 @@ func (c *countAggregation[K, A]) count(r *flow.Record, cell *statestore.Cell[cou
 	})
 }
 
-// head returns the cell of a key's head at the time now. If the head's timer is overdue, an unfinished commit has lost
-// the timer row, and head settles the key first.
+// head returns the cell of a key's head. If the head's timer is overdue, a crash during a commit has lost the timer's
+// row. In that case head first completes the key's timed-out windows.
 func (c *countAggregation[K, A]) head(key K, now int64) (cell *statestore.Cell[countRow[A]], err error) {
 	if c.plainKeys {
 		c.encoded = append(append(c.encoded[:0], countHead), rawbytes.Bytes(&key)...)
@@ -255,8 +255,8 @@ func (c *countAggregation[K, A]) take(r *flow.Record, head *countRow[A], now int
 	return nil
 }
 
-// pieceCell returns the cell of a piece, and bookmarks it in the head: most records update the same piece as the
-// previous one.
+// pieceCell returns the cell of a piece. It keeps a bookmark to the cell in the head, because most records update the
+// same piece as the previous record.
 func (c *countAggregation[K, A]) pieceCell(key K, head *countRow[A], number int64) (cell *statestore.Cell[countRow[A]], err error) {
 	if number == head.newestAt {
 		if cell := c.store.Bookmarked(head.newest); cell != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// A Merging defines how the panes of a count window are merged into its result.
+// A Merging defines how the panes of a count window are merged into its result. A pane is the aggregate of a run of
+// records that overlapping windows share.
 type Merging[A any] struct {
 	// Join merges aggregates in order. It neither modifies them nor retains the slice. If Join is nil, no panes are
 	// used.
@@ -18,8 +19,8 @@ type Merging[A any] struct {
 	Nests bool
 }
 
-// The number of windows per record from which it pays to cache panes, and from which it pays to cache merges of panes
-// too.
+// The overlap is the number of windows that a record is in. From minOverlapToCache on it pays to cache panes, and from
+// minOverlapToNest on it pays to cache merges of panes too.
 const minOverlapToCache, minOverlapToNest = 4, 16
 
 // enablePaneCache caches single and merged panes, within the memory budget of the store.
@@ -31,7 +32,8 @@ func (c *countAggregation[K, A]) enablePaneCache(store *statestore.KeyValueCore,
 	})
 }
 
-// span returns the numbers of the first and last piece of window w, for a key with count records.
+// span returns the numbers of the first and last piece of window w, for a key that has had count records. A piece is a
+// stored aggregate: of a pane, or of a whole window if no panes are used.
 func (c *countAggregation[K, A]) span(w, count int64) (first, last int64) {
 	if c.unit == 0 {
 		return w, w
@@ -59,7 +61,7 @@ func (c *countAggregation[K, A]) result(key K, w, count int64) (_ panes.Part[A],
 	return c.merged.Each(c.encoded, span, read)
 }
 
-// piece returns a piece, including the current record. It is empty if the commit that wrote it did not finish.
+// piece returns a piece, including the current record. The result is empty if the piece was lost in a crash.
 func (c *countAggregation[K, A]) piece(key K, number int64) (panes.Part[A], error) {
 	for i := range c.changes {
 		if ch := &c.changes[i]; ch.number == number {

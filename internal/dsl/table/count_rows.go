@@ -14,15 +14,16 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// The rows of a count window store, in key order:
+// A count window store has three kinds of rows. A head holds the counters of a key, a piece holds an aggregate, and a
+// timer says when a key's windows time out. These are the rows in key order, as store key -> value:
 //
 //	timer: 0 | time, the latest first, 8 bytes | key    -> 0
 //	head:  1 | key                                      -> 1 | size, step, unit, count, oldest, timer, start: varints
 //	piece: 2 | key | number 8 bytes                     -> 2 | start varint | 0, 1 or 2 | value
 //
-// A commit writes them in this order, so an unfinished commit leaves a prefix of them in the changelog. There may be
-// timers with nothing to do, and heads without their newest pieces, but no key without a timer. Pieces without a head
-// are overwritten when their key reaches their number.
+// A commit writes the rows in this order, so a crash during a commit loses only the later kinds. A timer may then have
+// nothing to do, and a head may lack its newest pieces, but no head lacks its timer. A piece that no head accounts for
+// is overwritten when its key gets to that piece.
 const (
 	countTimer = iota
 	countHead
@@ -47,7 +48,7 @@ type countRow[A any] struct {
 	newest   statestore.Bookmark
 	newestAt int64 // the number of that piece
 
-	start int64 // stream time at the first record of a piece; in a head, of the newest window
+	start int64 // the stream time of the first record of a piece, or in a head, of the newest window
 	value opt.V[A]
 }
 
@@ -86,8 +87,8 @@ func countKeySerde[K any](keys serde.Serde[K]) serde.Serde[countKey[K]] {
 	}
 }
 
-// countPrefetchers returns prefetchers for the heads of keys and for their first pieces: most uncached keys have had
-// few records.
+// countPrefetchers returns prefetchers for the head and for piece 0 of each key. Piece 0 is a good guess, because most
+// uncached keys have had few records.
 func countPrefetchers(open statestore.Core) []statestore.Prefetcher {
 	s := statestore.KeyValueCoreOf(open)
 	return []statestore.Prefetcher{s.PrefetcherOf([]byte{countHead}, nil), s.PrefetcherOf([]byte{countPiece}, make([]byte, 8))}

@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// If count windows time out, each key has one timer. It fires no later than the timeout of the key's oldest open
-// window. If all its windows are complete, it fires by the timeout of the newest, and the key's state is deleted. A
-// timer is moved when it fires, not when its window fills up.
+// If count windows have a timeout, each key has one timer. The timer fires no later than the timeout of the key's
+// oldest open window. If the key has no open window, the timer fires by the timeout of the newest window, and deletes
+// the key's state. A window that fills up does not move the timer; settle does so when the timer fires.
 
 // expire completes the timed-out windows of all keys, in timer order.
 func (c *countAggregation[K, A]) expire(now int64) error {
@@ -78,7 +78,8 @@ func (c *countAggregation[K, A]) finished(r processor.Record[window.CountKey[K],
 	})
 }
 
-// putHead stores a key's head with a timer at end, or deletes it if end has passed.
+// putHead stores the head, the row with a key's counters, and sets the key's timer to the time end. If that time has
+// passed, it deletes the head instead.
 func (c *countAggregation[K, A]) putHead(key K, head countRow[A], end, now int64) error {
 	place := countKey[K]{kind: countHead, key: key}
 	if end <= now {

@@ -10,14 +10,14 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A delayed is one input of a table-table join. If the table runs ahead of the other input, its changes are delayed by
-// a [plan.Detour], and the join sees each row as of the last change that has come out of the detour. Only the keys go
-// through the detour's topic.
+// A delayed is one input of a table-table join. If the table runs ahead of the other input in event time, its changes
+// wait in an extra repartition topic, a [plan.Detour]. The join then sees each row as of the last change that was read
+// back from that topic. The topic holds only the keys; the rows wait in [EarlierRows].
 type delayed struct{ earlier *EarlierRows }
 
 func delayedOf(t *Table) delayed { return delayed{EarlierRowsOf(t, "")} }
 
-// feed connects n, the operator that receives the table's changes, with other, the node whose rows n looks up.
+// feed sets up n, the operator that receives the table's changes. The node other emits the rows that n looks up.
 func (d delayed) feed(n, other *plan.Node) {
 	if n.LooksUp = other; d.earlier.table.reportsOldRows() {
 		n.Detour = d.detour

@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// EarlierRows looks up the rows of a table for one operator, as they were at the current record's turn: its position in
-// the processing order. That differs from the present rows if the table runs ahead of the operator.
+// EarlierRows lets one operator look up a table that may run ahead of it in event time. A lookup returns the row as it
+// was at the current record's turn, which is the record's position in event-time order.
 type EarlierRows struct {
 	table *Table
 	name  string
@@ -50,7 +50,7 @@ func (e *EarlierRows) ReadBy(n *plan.Node) {
 	}
 }
 
-// A rowsFor arranges for the earlier rows of a table to be kept for reader, and returns their lookup.
+// A rowsFor makes a table keep its earlier rows for the operator reader, and returns the lookup of those rows.
 type rowsFor = func(reader *plan.Node) func(plan.Env) Lookup
 
 // earlierRowsFor is the rowsFor of t. If t cannot provide earlier rows, the lookup returns its present rows.
@@ -65,11 +65,11 @@ func earlierRowsFor(t *Table, reader *plan.Node) func(plan.Env) Lookup {
 	return e.Rows
 }
 
-// Kept reports whether the table runs ahead of the operator. It is known once the topology is built.
+// Kept reports whether the table runs ahead, so that earlier rows are kept. Call it once the topology is built.
 func (e *EarlierRows) Kept() bool { return e.store != nil }
 
-// keep adds the store, and an operator that writes each replaced row to it. delayed says that the reader is a
-// [delayed].
+// keep adds the store, and an operator that writes each replaced row to it. The flag delayed says that the reader
+// belongs to a [delayed] input of a table join.
 func (e *EarlierRows) keep(reader *plan.Node, delayed bool) {
 	keeper := e.addStore(reader, delayed)
 	e.table.old.require()
@@ -151,8 +151,7 @@ func (e *EarlierRows) AsOf(env plan.Env, n *plan.Node) AsOf {
 	}
 }
 
-// presentRows is like Rows, but returns the present rows. After it has looked a key up, no lookup finds an earlier row
-// of that key.
+// presentRows is like Rows, but returns the present rows. Looking a key up also discards the key's earlier rows.
 func (e *EarlierRows) presentRows(env plan.Env) Lookup {
 	return e.rowsAt(env, func([]byte) []byte { return nil })
 }
@@ -165,8 +164,7 @@ func (e *EarlierRows) rowsAt(env plan.Env, appendTurn func([]byte) []byte) Looku
 	})
 }
 
-// rowsBy returns a lookup of the earlier row that find chooses. If find returns nil, the lookup returns the present
-// row.
+// rowsBy returns a lookup in which the function find chooses the earlier row, or returns nil for the present row.
 func (e *EarlierRows) rowsBy(env plan.Env, find func(rows *rowhistory.Rows, key []byte) ([]byte, error)) Lookup {
 	present := e.table.rows(env)
 	if !e.Kept() {

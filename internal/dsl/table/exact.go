@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A sum of floats is rounded. The store <name>-exact holds the exact sum of each row whose result has lost precision,
-// so that the table's own rows stay plain numbers for queries and for earlier releases.
+// A sum of floats is rounded. If a row's result has lost precision, the store <name>-exact holds its exact sum. That
+// store is separate so that the table's own rows stay plain numbers, which queries and earlier releases can read.
 
 // An ExactUpdateFunc is an [UpdateFunc] that also updates the exact sum behind the result.
 type ExactUpdateFunc = func(now, old any, sum *exactsum.Sum, value any) bool

@@ -28,16 +28,16 @@ func (o Options) requireExpiry(t *processor.Topology, what string) {
 type expiryRule struct {
 	ms   int64
 	node *plan.Node
-	// watched makes the expiry operator publish the timestamp of each row that is about to change, as its observed
-	// time.
+	// watched makes the expiry operator publish the timestamp of each row that is about to change. [EarlierRows] reads
+	// that timestamp from the operator's [plan.Env.Observed] variable.
 	watched bool
 }
 
-// addExpiry adds the operator that deletes the expired rows of a store, if after is set. Call it before adding the
-// operator that writes in to the store, so that the expiry operator receives each record first.
+// addExpiry adds the operator that deletes the expired rows of a store, if a time to live is given. Call it before
+// adding the operator that writes the store, so that the expiry operator receives each record first.
 //
-// The operator emits the deletions, or passes them to pending if that is not nil. The returned function merges them
-// into the changes of the table.
+// The operator emits the deletions, or passes them to the argument pending if that is not nil. The returned function
+// merges the deletions into the changes of the table.
 func addExpiry(in flow.Stream, rows *plan.Store, value *statestore.Type, after opt.V[time.Duration], pending *pendingUpdates) func(*Table) *Table {
 	if !after.OK {
 		return func(t *Table) *Table { return t }
@@ -80,8 +80,8 @@ func addExpiry(in flow.Stream, rows *plan.Store, value *statestore.Type, after o
 	}
 }
 
-// unexpired returns a lookup for stream records that hides expired rows: the record's own time may be the time that
-// expires a row.
+// unexpired returns a lookup that hides expired rows from a stream's records. Such a row can still be in the store if
+// the record that looks it up has just advanced stream time past its expiry.
 func unexpired(rows func(plan.Env) Lookup, life int64) func(plan.Env) AsOf {
 	return func(env plan.Env) AsOf {
 		find := rows(env)
@@ -95,8 +95,8 @@ func unexpired(rows func(plan.Env) Lookup, life int64) func(plan.Env) AsOf {
 	}
 }
 
-// An expirer deletes the expired rows of one task. Each row has a timer that is no later than the row's timestamp. The
-// timer is moved when it fires, not with each update.
+// An expirer deletes the expired rows of one task. Each row has a timer that fires no later than the row expires. An
+// update does not move the timer. If the timer fires too early, the method check moves it.
 type expirer struct {
 	life   int64
 	keys   serdecore.Untyped
@@ -122,8 +122,8 @@ type expirer struct {
 	chunks plan.Portions
 }
 
-// now returns the time by which rows expire. That is stream time, or the operator's own watermark if downstream windows
-// rely on the timestamps of the deletions.
+// now returns the time by which rows expire. That is stream time, unless downstream windows rely on the timestamps of
+// the deletions. Then it is the operator's own watermark.
 func (e *expirer) now() int64 {
 	if e.watermark.Follows && !e.watermark.Lapsed() {
 		return e.reached
@@ -148,7 +148,7 @@ func (e *expirer) beforeUpdate(key any, timestamp int64) (err error) {
 	if err := e.expire(e.now()); err != nil || e.keys.IsNull(key) {
 		return err
 	}
-	if timestamp+e.life <= e.now() { // otherwise the sweep might delete its row at an arbitrary wall-clock time
+	if timestamp+e.life <= e.now() { // the row is expired on arrival: delete it after this record, not whenever the sweep runs
 		e.cancel()
 		e.punctuate()
 	}
@@ -163,8 +163,8 @@ func (e *expirer) beforeUpdate(key any, timestamp int64) (err error) {
 	return e.timers.set(e.key, timestamp)
 }
 
-// hasRow reports whether key has a row. Such a row's timestamp never decreases, so its timer stays valid. hasRow
-// publishes the timestamp in e.replaced, and leaves errors to the next operator, which reads the same row.
+// hasRow reports whether key has a row, and puts the row's timestamp into e.replaced. An existing row needs no new
+// timer, because its timestamp never decreases. hasRow ignores errors: the next operator reads the same row.
 func (e *expirer) hasRow(key any) bool {
 	c, err := e.rows.Entry(key)
 	if err == nil && e.replaced != nil {
@@ -187,8 +187,8 @@ func (e *expirer) expire(now int64) error {
 	return nil
 }
 
-// crowded implements Crowded for e.chunks. It returns 0 if that many rows are overdue already, as they are after a new
-// version of the program has shortened the time to live.
+// crowded implements [plan.Portions.Crowded]. It returns 0 if the given number of rows is overdue already, for example
+// after a new version of the program has shortened the time to live.
 func (e *expirer) crowded(rows int) int64 {
 	if e.watermark.Follows { // the operator's timer runs before the record anyway
 		return math.MaxInt64
@@ -227,8 +227,8 @@ func (e *expirer) check(encoded []byte, at int64) error {
 // A sweep reads sweepRows rows every sweepEvery ms, which leaves most of a worker's time for records.
 const sweepRows, sweepEvery = 2048, 100
 
-// sweep sets the missing timers of the next rows. It passes over the table once after each start: rows may predate the
-// Expire option, and under at-least-once a crash may have kept a row but lost its timer.
+// sweep checks the next batch of rows, and sets any missing timers. The batches cover the table once after each start.
+// A row lacks its timer if it predates the Expire option, or if a crash under at-least-once has lost the timer.
 func (e *expirer) sweep(now int64) (err error) {
 	sc, err := e.rows.Raw().Scan(statestore.Span{First: e.swept})
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// keyTimers holds one timer per encoded key. A timer is two store rows, each with the timer's time as its value:
+// keyTimers holds one timer per encoded key. A timer is two store rows, with its time as the value and these keys:
 //
 //	0 | time, uint64 | key   finds the earliest timers
 //	1 | key                  finds the timer of a key; a row of the first kind with another time is stale
@@ -32,7 +32,7 @@ const (
 	timerKeyAt = 1 + 8
 )
 
-// addKeyTimers registers the store of the timers. suffix is the Suffix of the key serde.
+// addKeyTimers registers the store of the timers. suffix is the number of window bytes at the end of an encoded key.
 func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 	def := addKeyValueStore(t, name, statestore.CodecOf(rawBytes), statestore.CodecOf(serde.Int64))
 	def.Rows, def.Java = plan.Rows{Format: plan.ExpiryRows, Suffix: suffix}, plan.Java{}
@@ -42,7 +42,7 @@ func addKeyTimers(t *processor.Topology, name string, suffix int) *plan.Store {
 	return def
 }
 
-// openKeyTimers opens a store of addKeyTimers. rows prefetches the keys that are due soon.
+// openKeyTimers wraps the store that addKeyTimers has registered. The prefetcher receives the keys that are due soon.
 func openKeyTimers(open statestore.Core, rows statestore.Prefetcher) *keyTimers {
 	t := &keyTimers{store: statestore.Typed[*statestore.KeyValueStore[[]byte, int64]](open)}
 	t.store.ExpectChurn()
@@ -92,8 +92,8 @@ func (t *keyTimers) enqueue(key []byte, at int64) error {
 	return nil
 }
 
-// take removes the earliest timer from the time index, if it is due by now. The timer may be stale. The caller must
-// move or remove it.
+// take removes and returns the earliest timer, if it is due by now. It deletes only the row of the first kind, so the
+// caller must then call move or remove. The timer may be stale.
 func (t *keyTimers) take(now int64) (key []byte, at int64, ok bool, err error) {
 	due, ok, err := t.queue.Take(now)
 	if err != nil || !ok {

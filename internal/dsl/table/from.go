@@ -26,7 +26,7 @@ func FromTopic(t *processor.Topology, name string, in *topicdef.Untyped, types f
 	flow.CheckTopic(t, in)
 	rows := rowSource(t, in, types)
 	rows.Node.DeclaresTime = rows.Node.DeclaresTime || o.History.OK || o.Expire.OK
-	rows.Node.Table = !rows.Node.Keyless // a compacted topic rejects null keys
+	rows.Node.Table = !rows.Node.Keyless // Table makes the topic compacted, and a compacted topic rejects null keys
 	flow.DeclarePartitioner(plan.GraphOf(t), rows.Node, o.Partitioner)
 	table := storeTable(rows, name, values, o)
 	if table.own.Java.Same && values.Name == in.Values.Plain().Name {
@@ -64,8 +64,8 @@ func FromStream(in flow.Stream, name string, options *Options) *Table {
 // storeTable writes rows to a store and emits their changes. As in KTableSource of Kafka Streams, an update with an
 // older timestamp still replaces the row.
 //
-// The old row is read only if a downstream operator needs it, or if rows expire: an expiring row keeps its highest
-// timestamp.
+// The old row is read only if a downstream operator needs it, or if rows expire. In the second case the new row gets
+// the higher of the two timestamps.
 func storeTable(in flow.Stream, name string, values serdecore.Untyped, o Options) *Table {
 	o.reject(in.T, "a table that is not an aggregation", "DeleteIf")
 	what := fmt.Sprintf("store %q", name)

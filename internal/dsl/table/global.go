@@ -79,7 +79,7 @@ func (g *Global) OwnStore() *plan.Store { return g.own }
 // Keys returns the serde of the table's keys.
 func (g *Global) Keys() serdecore.Untyped { return g.keys }
 
-// GlobalRows returns one task's lookup of the rows of g. K and V must be the types that g was created with.
+// GlobalRows returns the function with which one task looks up rows of g. K and V must be the types of g.
 func GlobalRows[K, V any](g *Global, env plan.Env) Rows[K, V] {
 	return env.Global(g.name).(*globalStore[K, V]).rows()
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // A globalStore holds the rows of a global table. One goroutine writes it, and all tasks read its committed rows. The
-// cache of the embedded store would serve only the writer, so its memory goes to a cache that the tasks share.
+// embedded store's own cache would serve only the writer, so a cache that the tasks share gets that memory instead.
 type globalStore[K, V any] struct {
 	*statestore.KeyValueCore
 	raw     statestore.RawView
@@ -23,7 +23,7 @@ type globalStore[K, V any] struct {
 	values  serde.Serde[V]
 	cache   *rowcache.Cache[globalRow[V]]
 	decoded bool  // the cache holds decoded values, which is safe if V is immutable
-	packing int64 // the limit for PackView while it needs more calls, or 0
+	packing int64 // while rows are being packed (see Trim), the limit in bytes; otherwise 0
 }
 
 // A globalRow is a cached row, or the cached fact that there is none.
@@ -52,18 +52,19 @@ func (s *globalStore[K, V]) Commit(l *statestore.WriteBuffer, h statestore.Heade
 		return err
 	}
 	s.cache.Forget(func(yield func([]byte) bool) {
-		_ = l.Each(func(c statestore.Change) error { yield(c.Key); return nil }) // Forget takes all keys
+		_ = l.Each(func(c statestore.Change) error { yield(c.Key); return nil }) // Forget never stops early
 	})
 	s.Shrink(0)
 	return err
 }
 
-// packedPerCached limits the packed rows to this multiple of the cache that lookups have outgrown: a large table may
-// have few rows in use.
+// While the cache can still grow, a table is packed only if it needs at most packedPerCached times the cache's
+// capacity. A larger table may have few rows in use.
 const packedPerCached = 64
 
-// Trim fits the cache to the keys in use and to the store's memory budget. Packed rows are smaller and faster to find,
-// but each lookup decodes them. So if the cache holds decoded values, rows are packed only when it cannot grow.
+// Trim fits the cache to the keys in use and to the store's memory budget. If the cache is too small, Trim may pack the
+// table: copy all its encoded rows into memory. Packed rows are smaller and faster to find, but each lookup decodes
+// them. So if the cache holds decoded values, the table is packed only when the cache cannot grow.
 func (s *globalStore[K, V]) Trim() {
 	switch outgrown, enlarged := s.cache.Fit(s.Reserve); {
 	case outgrown > 0 && !enlarged:

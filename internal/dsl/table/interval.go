@@ -39,8 +39,8 @@ func EmitEvery[K, V any](t *Table, name string, every time.Duration) *Table {
 	return out
 }
 
-// emptyAtIntervals emits all rows whenever wall-clock time passes a multiple of every. The time of the last complete
-// run is committed, so a task catches up on a missed run, and restarts do not postpone the next one.
+// emptyAtIntervals emits all buffered rows at each multiple of the given wall-clock interval. The time of the last
+// complete emission is committed, so a restarted task makes up for a missed one, and does not postpone the next.
 func (s *suppressor[K, V]) emptyAtIntervals(env plan.Env, n *plan.Node, every int64) {
 	last := env.Observed(&plan.Node{Name: n.Name + " interval"}) // no operator name contains a space
 	if *last == plan.NoTime || *last > env.WallTime() {
@@ -55,7 +55,7 @@ func (s *suppressor[K, V]) emptyAtIntervals(env plan.Env, n *plan.Node, every in
 	})
 }
 
-// sendAll emits all rows of the buffer, or stops after one chunk.
+// sendAll emits all rows of the buffer. If there are many, it stops after one chunk and is called again after a commit.
 func (s *suppressor[K, V]) sendAll() error {
 	err := s.buffer.takeUpTo(math.MaxInt64, max(*s.observed, 0), &s.chunks, s.send)
 	if !s.chunks.Stopped {
@@ -65,9 +65,9 @@ func (s *suppressor[K, V]) sendAll() error {
 	return err
 }
 
-// onlyBuffered reports whether the results of the aggregation n go to a single EmitEvery and nowhere else. n may then
-// update a result in place: the buffer keeps only the latest result, and it looks the row up before it emits it, which
-// makes n copy the row before the next update.
+// onlyBuffered reports whether the results of the aggregation n go to a single EmitEvery and nowhere else. If so, n may
+// update a result in place, because the buffer needs only the latest result. An emitted result is safe too: the buffer
+// first looks its row up, and a lookup makes n copy the row before the next update.
 func onlyBuffered(n *plan.Node) bool {
 	takers := slices.DeleteFunc(slices.Clone(n.Children), func(c *plan.Node) bool { return c.Op == opLate })
 	return len(takers) == 1 && takers[0].Op == opEmitEvery

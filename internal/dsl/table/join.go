@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A joiner writes the result of joining two rows to place and returns place, or returns nil for no result. Either row
-// may be nil.
+// A joiner joins two rows, either of which may be nil. It writes the result to the buffer place and returns that
+// buffer, or returns nil for no result.
 type joiner = func(place, a, b any) any
 
 // Join adds a join of two tables by key. As in KTableKTableInnerJoin and its siblings in Kafka Streams, an operator
-// after each table joins that table's changes with the other table's rows. aAlone and bAlone say whose rows have a
-// result without a match.
+// after each table joins that table's changes with the other table's rows. If aAlone is true, a row of the first table
+// has a result even without a match. bAlone says the same of the second table.
 func Join(a *Table, b *Table, op string, aAlone, bAlone bool, value *statestore.Type, f func(result, a, b any), options *Options) *Table {
 	flow.CheckWindowSizes(a.changes.T, a.changes.Keys.Name, b.changes.Keys.Name)
 	a, b = operand(a), operand(b)
@@ -68,8 +68,8 @@ func joinedRows(lefts func(plan.Env) Lookup, rights func(plan.Env) Lookup, value
 	}
 }
 
-// writtenUpstream reports whether a record may have changed one of the stores before it reaches n. One record then
-// changes both sides of a join, and each side sees the other's new row before that row's change arrives.
+// writtenUpstream reports whether a record may change one of the stores before it reaches n. If so, one record can
+// change both sides of a join, and each side may look up the other's new row before it receives that row's change.
 func writtenUpstream(n *plan.Node, stores []*plan.Store) bool {
 	return slices.ContainsFunc(n.Upstream(), func(up *plan.Node) bool {
 		return slices.ContainsFunc(stores, func(s *plan.Store) bool { return s.Name == up.Name }) // the operator that writes it
@@ -87,11 +87,11 @@ func lastToClose(a, b *closeRule) *closeRule {
 	return a
 }
 
-// joinSide joins the changes of t with the rows of the other table. alone says that a row of t has a result without a
-// match.
+// joinSide joins the changes of t with the rows of the other table. The flag alone says that a row of t has a result
+// without a match.
 //
-// With oldUnreliable, a deletion is emitted even if there seems to be no result: the other row may be deleted already,
-// though its own change has not arrived.
+// If oldUnreliable is true, a deletion is emitted even if the other table has no row. That row may have just been
+// deleted, with its change still on the way, so a result may exist.
 func joinSide(t *Table, op string, alone, oldUnreliable bool, other func(plan.Env) Lookup, stores []*plan.Store, need *oldValueNeed, value *statestore.Type, join joiner) flow.Stream {
 	if t.emitsLate {
 		t.old.requireAll()
@@ -119,7 +119,7 @@ func joinSide(t *Table, op string, alone, oldUnreliable bool, other func(plan.En
 	}, stores...)
 }
 
-// laterTime returns the later of two times. It ignores other unless ok is true.
+// laterTime returns the later of two times. If ok is false, it returns the first.
 func laterTime(at int64, ok bool, other int64) int64 {
 	if ok {
 		return max(at, other)

@@ -127,8 +127,8 @@ func (s *subscriptionSender[K, V, K2]) process(r processor.Record[K, flow.Change
 	return send(now, subscribe)
 }
 
-// unmatched emits the results of a left join that need no other row: deletions, and rows without a foreign key. In an
-// ordered join, the responses to their withdrawals produce these results instead.
+// unmatched emits the results of a left join that need no row of the other table: deletions, and rows without a foreign
+// key. It does nothing if the join keeps event-time order, because all results then come from responses.
 func unmatched[K, V, K2, V2, R any](t *Table, types flow.Types, earlier *EarlierRows, foreign keyExtractor[K, V, K2], join func(V, opt.V[V2]) opt.V[R]) flow.Stream {
 	out := t.changes.Then("unmatched", "", types, func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		if earlier.Kept() {
@@ -152,9 +152,9 @@ func unmatched[K, V, K2, V2, R any](t *Table, types flow.Types, earlier *Earlier
 	return out
 }
 
-// resubscribe subscribes a left row again if it came back before the response to its withdrawal arrived. Applying that
-// response would delete the result of the new row. Ignoring it would keep the last result even if the new row has no
-// match.
+// resubscribe handles a left row that withdrew its subscription, but has a foreign key again when the response arrives.
+// Applying the response would delete the new row's result. Ignoring it would keep the old result even if the new row
+// has no match. So resubscribe subscribes the row again, and asks for a response.
 func resubscribe[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *EarlierRows, stores []*plan.Store, keys serdecore.Untyped, foreign keyExtractor[K, V, K2]) flow.Stream {
 	out := back.Then("subscribe-again", "", types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
 		then := &leftRowFinder[K, V, K2]{rows: earlier.Rows(env), decode: rawbytes.Guarded(keys), foreign: foreign}

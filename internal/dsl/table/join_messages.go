@@ -13,17 +13,18 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// An instruction is the action that a subscription requests. The numbers are written to the topic.
+// An instruction is the action that a foreign-key join's subscription requests. The numbers are written to the topic.
 type instruction byte
 
 const (
-	subscribe           instruction = 1 + iota // and respond if there is a row
-	subscribeAndRespond                        // whether or not there is a row
+	subscribe           instruction = 1 + iota // subscribe, and respond if the other table has a row
+	subscribeAndRespond                        // subscribe, and respond in any case
 	unsubscribe
 	withdraw // unsubscribe, and respond
 )
 
-// A subscription is a message from a left row to its foreign key, which is the record's key. Its encoding is:
+// A subscription is a message from a row of the left table to the row of its foreign key in the other table. The
+// foreign key is the record's key, and the record's value is:
 //
 //	instruction, 1 byte | partition, int32 | key of the left row
 type subscription struct {
@@ -52,15 +53,16 @@ var subscriptionSerde = serdeconv.Erase(serde.Serde[subscription]{
 // rawBytes encodes bytes unchanged. A decoded slice is valid while its record is processed.
 var rawBytes = serdeconv.Borrowed()
 
-// A response carries the other table's row to a left row, whose encoded key is the record's key. Package rowcodec
-// encodes its parts. A response to a withdrawal has no foreign key and no row.
+// A response carries the other table's row to a left row. The record's key is the left row's encoded key. In the value,
+// package rowcodec encodes the foreign key and the row. A response to a withdrawal has neither.
 //
 //	foreign key | row | 1 if it only confirms
 type response[V any] struct {
 	partition int32 // the destination; not encoded
 	withdrawn bool  // the left row has no subscription any more
-	// confirms says that the subscription found no row, and that no result changes. An ordered join needs it so that
-	// later responses do not see a left row older than the one that subscribed, whatever their timestamps.
+	// confirms says that the subscription found no row, and that no result changes. Only a join that keeps
+	// [EarlierRows] sends such a response. It discards the older versions of the left row, so that later responses
+	// cannot see them, whatever their timestamps.
 	confirms bool
 	foreign  []byte // the encoded foreign key; valid while the record is processed
 	row      opt.V[V]
@@ -68,7 +70,7 @@ type response[V any] struct {
 
 var errResponse = fmt.Errorf("response of a foreign-key join: %w", statestore.ErrDamaged)
 
-// responseSerde encodes responses, and their rows with values.
+// responseSerde returns the serde of responses. The serde values encodes their rows.
 func responseSerde[V any](values serde.Serde[V]) serde.Serde[response[V]] {
 	return serde.Serde[response[V]]{
 		Name: fmt.Sprintf("answer(%s)", values.Name),

@@ -16,8 +16,8 @@ import (
 // addResponders adds the operators on the other table's side of a foreign-key join. One responds to subscriptions with
 // the table's rows. The other sends each change of the table to the subscribers of its key.
 //
-// left is true for a left join, ordered reports whether the join keeps earlier left rows, and life is the [rowLifetime]
-// of the left table.
+// The flag left marks a left join. The function ordered reports whether the join keeps earlier versions of the left
+// rows. The argument life is the [rowLifetime] of the left table.
 func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, keys serdecore.Untyped, join *plan.Foreign, left bool, ordered func() bool, life int64) flow.Stream {
 	def := addSubscribers(subscribed.T, store, plan.Rows{Format: plan.SubscriptionRows, Suffix: keys.Suffix, Foreign: join})
 	stores, types := other.Stores(), flow.TypesOf[[]byte, response[V2]]()
@@ -38,7 +38,8 @@ func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, k
 			place = append(place, s.key...)
 			subscribes := s.instruction == subscribe || s.instruction == subscribeAndRespond
 			err = store.set(place, foreign, s.partition, subscribes, r.Timestamp)
-			// In an inner join, subscribeAndRespond may have the timestamp of a response: see resubscribe.
+			// The sweep needs timestamps of left rows. In an inner join, subscribeAndRespond may have the timestamp of
+			// a response instead: see resubscribe.
 			if err == nil && sweep != nil && (s.instruction == subscribe || left && subscribes) {
 				err = sweep.saw(s.partition, r.Timestamp)
 			}
@@ -47,7 +48,7 @@ func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, k
 			}
 			var row any
 			var at int64
-			if subscribes || !left { // a left join withdraws rows with a null key too
+			if subscribes || !left { // in a left join, a withdrawal may have a null key, which cannot be looked up
 				row, at, err = rows(r.Key)
 			}
 			confirms := row == nil && s.instruction == subscribe

@@ -13,8 +13,9 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// subscribers is the subscription store of a foreign-key join in one task. A store scan costs more than everything else
-// that a change of the other table causes, so the subscribers of recently changed rows are cached.
+// subscribers is the subscription store of a foreign-key join in one task. For each foreign key, it lists the rows of
+// the left table that refer to that key. When a row of the other table changes, scanning for its subscribers is the
+// main cost, so recent lists are cached.
 type subscribers struct {
 	*statestore.KeyValueCore
 	rows     *statestore.KeyValueStore[[]byte, int32]
@@ -31,7 +32,7 @@ type subscriber struct {
 
 const (
 	recentBytes       = 2 << 20 // the cache limit of one task
-	recentOfOneKey    = 1024    // a longer list is not cached: it amortizes its scan
+	recentOfOneKey    = 1024    // a longer list is not cached, because its scan costs little per subscriber
 	subscriberBytes   = 48      // overhead per subscriber
 	recentPrefixBytes = 80      // overhead per list
 )
@@ -51,7 +52,7 @@ func addSubscribers(t *processor.Topology, name string, rows plan.Rows) *plan.St
 	})
 }
 
-// set adds or removes the subscription whose store key is place. prefix is the length of its foreign-key prefix.
+// set adds or removes the subscription with the store key place. The length of its foreign-key part is prefix.
 func (s *subscribers) set(place []byte, prefix int, partition int32, subscribes bool, timestamp int64) error {
 	if list := s.recent[string(place[:prefix])]; list != nil {
 		key := place[prefix:]

@@ -10,16 +10,16 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// A subscriptionSweep deletes the subscriptions of windows that have passed their retention. Such windows emit no
-// deletion.
+// A subscriptionSweep cleans the subscription store of a foreign-key join whose left table has windows. A window that
+// passes its retention emits no deletion, so its subscription would otherwise stay forever.
 //
-// A subscription has a timestamp within its window. Each left partition has its own stream time, so a subscription is
-// compared only with later ones from the same partition. Arriving subscriptions pace the sweep, and it stores no state.
+// The sweep deletes a subscription once a much later one has arrived from the same left partition. Other partitions do
+// not count, because each has its own stream time. The sweep advances as subscriptions arrive, and stores no state.
 type subscriptionSweep struct {
 	store *subscribers
 	life  int64           // see rowLifetime
 	times map[int32]int64 // the highest timestamp of each left partition since the task's start
-	wait  int             // subscriptions until the next rows are read
+	wait  int             // how many more subscriptions must arrive before the sweep continues
 	next  opt.V[[]byte]   // the key at which the pass continues
 	alive int             // rows that the pass has kept so far
 }
@@ -28,7 +28,7 @@ type subscriptionSweep struct {
 // between two passes.
 const sweptAtOnce = 256
 
-// newSubscriptionSweep returns nil if life is 0: left rows then last until they are deleted.
+// newSubscriptionSweep returns nil if life is 0, which means that the left table deletes its rows explicitly.
 func newSubscriptionSweep(store *subscribers, life int64) *subscriptionSweep {
 	if life == 0 {
 		return nil
@@ -36,7 +36,7 @@ func newSubscriptionSweep(store *subscribers, life int64) *subscriptionSweep {
 	return &subscriptionSweep{store: store, life: life, times: map[int32]int64{}}
 }
 
-// saw records that a row of a left partition has changed at timestamp, and advances the sweep.
+// saw records a subscription from a partition of the left table, and advances the sweep.
 func (s *subscriptionSweep) saw(partition int32, timestamp int64) error {
 	s.times[partition] = max(s.times[partition], timestamp)
 	if s.wait--; s.wait > 0 {
@@ -62,8 +62,8 @@ func (s *subscriptionSweep) saw(partition int32, timestamp int64) error {
 	return sc.Err()
 }
 
-// rowLifetime returns a time in ms: once the table has a change that much later than a change of a row, that row is
-// gone. It returns 0 unless the rows come from a single window store.
+// rowLifetime returns how long the rows of t last, in ms: a row is gone once t has a change that is this much later
+// than the row's own. It returns 0 unless the rows come from a single window store.
 func rowLifetime(t *Table) int64 {
 	if t.closes == nil || len(t.stores) != 1 || t.stores[0] != t.closes.store {
 		return 0

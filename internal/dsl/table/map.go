@@ -18,12 +18,13 @@ func Filter(t *Table, keep func(key, value any) bool, options *Options) *Table {
 	return derive(t, "filter", t.changes.Value, t.values, true, keeping(keep), *options)
 }
 
-// Map returns the table of the rows that f makes of the rows of t. dropsRows says that f may return nil.
+// Map returns the table that results from applying f to each row of t. dropsRows says that f may return nil.
 func Map(t *Table, value *statestore.Type, dropsRows bool, f Mapper, options *Options) *Table {
 	return derive(t, "map-values", value, serdecore.Untyped{}, dropsRows, f, *options)
 }
 
-// A Mapper returns the new value of a row: value itself, place after writing to it, or nil to drop the row.
+// A Mapper returns a pointer to the new value of a row, or nil to drop the row. It either returns its argument value,
+// or writes the new value to the buffer place and returns that.
 type Mapper func(place, key, value any) any
 
 // keeping returns a Mapper that drops the rows for which keep returns false.
@@ -44,8 +45,8 @@ func (f Mapper) apply(place, key, row any) any {
 	return f(place, key, row)
 }
 
-// derive is mapRows for a filter or map of the program. If f drops rows, the operator needs old values to recognize a
-// row that was dropped before. A store of windows becomes a separate table, so that its rows can expire.
+// derive is mapRows for the program's Filter or Map. If f drops rows, derive requests old values, to recognize a row
+// that was dropped before. Windows that are to be stored go into a separate table, so that their rows can expire.
 func derive(t *Table, op string, value *statestore.Type, known serdecore.Untyped, dropsRows bool, f Mapper, o Options) *Table {
 	own, storesWindows := o, o.Store != "" && t.windowRows
 	if storesWindows {

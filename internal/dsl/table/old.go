@@ -2,11 +2,11 @@
 
 package table
 
-// An oldValueNeed records whether any operator needs the old values in a table's changes, and therefore in the changes
-// of its input tables. It is final once the topology is defined.
+// An oldValueNeed records whether any operator needs the old values in a table's changes. If one does, the table's
+// inputs must provide old values too. It is final once the topology is defined.
 type oldValueNeed struct {
 	on       bool
-	all      bool // changes from no row to no row are needed too: a join may have seen a row in between
+	all      bool // also emit a change from no row to no row, because a join may have seen a row in between
 	upstream []*oldValueNeed
 
 	deletions        bool // old values are needed if the new value is absent or null
@@ -42,16 +42,16 @@ func (o *oldValueNeed) requireAll() {
 	}
 }
 
-// An oldReads decides which changes of a table read the row that they replace, in one task.
+// An oldReads decides, in one task, for which changes of a table the replaced row is read from the store.
 type oldReads struct {
 	need  *oldValueNeed
-	share int // of deletions among recent changes; wholeShare is 100 %
+	share int // the share of deletions among recent changes; wholeShare is 100%
 }
 
 const (
 	wholeShare = 1 << 20
-	// From the share manyDeletions on, every change reads its old row. The store then reads rows in batches, which
-	// costs less than single reads for the deletions alone.
+	// If the share of deletions reaches manyDeletions, the old row is read for every change. The store then reads rows
+	// in batches, which costs less than single reads for the deletions alone.
 	manyDeletions = wholeShare * 2 / 5
 	recentChanges = 1 << 10
 )

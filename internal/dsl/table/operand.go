@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// operand prepares a table as the input of a join or GroupBy. The result has only the latest versions, and a value that
-// is the null of its type becomes a deletion, as it does in a store.
+// operand prepares a table as the input of a join or GroupBy. It drops out-of-order changes of a versioned table, and
+// turns null values into deletions, as a store does.
 func operand(t *Table) *Table {
 	t = latestVersions(t)
 	nulls := flow.Stream{Types: t.changes.Types, Values: t.values}.Nulls()
@@ -25,8 +25,8 @@ func operand(t *Table) *Table {
 	return out
 }
 
-// materializeIf returns the operand of t. If needed is true, it first writes the rows to a store of that name, which is
-// a topology error for windows.
+// materializeIf returns operand(t). If needed is true, it first writes the rows to a store of that name. For a table of
+// windows, that is a topology error.
 func materializeIf(needed bool, t *Table, name string) *Table {
 	if !needed {
 		return operand(t)

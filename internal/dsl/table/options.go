@@ -15,15 +15,15 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A Target is the argument of an option of package ktable. That package defines its own unexported type from it, so its
-// API names no internal type.
+// A Target is the argument that an option of package ktable receives. That package defines its own unexported type as a
+// Target, so that its API names no internal type.
 type Target = struct{ options *Options }
 
 // OptionsOf returns the settings that an option is applied to.
 func OptionsOf(t Target) *Options { return t.options }
 
-// Gather returns the settings of options of package ktable. All option types have the same shape, so a program compiles
-// it once.
+// Gather applies options of package ktable, and returns the resulting settings. All option types have the same
+// underlying type, so a program compiles Gather only once.
 func Gather[T ~Target, O ~func(T)](options []O) *Options { return GatherWith(window.OnUpdate, options) }
 
 // GatherWith is Gather with another default emit mode.
@@ -78,7 +78,7 @@ func valuesOf(t *processor.Topology, o Options, of *statestore.Type, what string
 	return flow.Values(t, given, of, what)
 }
 
-// retention returns how long window rows are kept, in ms. least is how long a window can change.
+// retention returns how long window rows are kept, in ms. The minimum, least, is how long a window can change.
 func retention(t *processor.Topology, o Options, least int64, what string) int64 {
 	o.reject(t, "windows, whose rows are deleted by ktable.Retention", "Versioned", "Expire")
 	if o.Retention == 0 {
@@ -90,8 +90,8 @@ func retention(t *processor.Topology, o Options, least int64, what string) int64
 	return o.Retention.Milliseconds()
 }
 
-// reject reports a topology error if one of the named options is set. where describes the operation that does not
-// accept it.
+// reject reports a topology error if one of the named options is set. The string where names the operation in that
+// error.
 func (o Options) reject(t *processor.Topology, where string, names ...string) {
 	set := map[string]bool{
 		"Versioned": o.History.OK, "Expire": o.Expire.OK, "DeleteIf": o.DeleteIf != nil, "Emit": o.Emit != window.OnUpdate, "Retention": o.Retention != 0,

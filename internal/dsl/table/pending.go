@@ -25,7 +25,7 @@ func pendingUpdatesFor(emit window.EmitMode) *pendingUpdates {
 	return &pendingUpdates{}
 }
 
-// watch lets the readers of t request its earlier rows. writer is the aggregation.
+// watch lets the readers of t request its earlier rows. The node writer is the aggregation that updates t.
 func (u *pendingUpdates) watch(t *Table, writer *plan.Node) *Table {
 	if u == nil {
 		return t

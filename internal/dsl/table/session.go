@@ -16,9 +16,9 @@ import (
 )
 
 // AggregateSession adds an aggregation of a grouped stream over sessions, with a store of that name. For each record,
-// merge combines the result of init with the results of the sessions that the record touches, the earlier first, and
-// updater then adds the record. init is not used for results that contain mutable memory. late, if not nil, receives
-// the stream of late records.
+// it starts from the result of init, merges in the sessions that the record touches, the earlier first, and then adds
+// the record with updater. If results contain mutable memory, it skips init. If the function late is not nil, it
+// receives the stream of late records.
 //
 // As in KStreamSessionWindowAggregate of Kafka Streams, a session accepts records until the operator's watermark passes
 // its last record by gap plus grace.
@@ -33,7 +33,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 	}
 	least := spec.GapMs() + spec.GraceMs()
 	w := statestore.SessionOptions{
-		Retention: retention(in.T, o, least-spec.DefaultGraceMs(), what), Needed: least + 1, // a record still joins a session that ended exactly least before
+		Retention: retention(in.T, o, least-spec.DefaultGraceMs(), what), Needed: least + 1, // a session still accepts a record exactly gap + grace after its end
 		Brief: o.Emit != window.OnCommit, UntilReleased: o.Emit == window.OnClose,
 	}
 	def := plan.GraphOf(in.T).AddStore(&plan.Store{
@@ -102,7 +102,7 @@ type sessionAggregation[K, A any] struct {
 	merge      func(A, A) A
 	emit       window.EmitMode
 	store      *statestore.SessionStore[K, A]
-	observed   *int64 // the operator's time
+	observed   *int64 // the highest watermark so far
 	watermark  plan.Watermark
 	next       flow.Next[window.SessionKey[K], flow.Change[A]]
 	updated    flow.Next[window.SessionKey[K], flow.Change[A]] // nil if updates are not forwarded
@@ -145,18 +145,18 @@ func (s *sessionAggregation[K, A]) process(r *flow.Record) error {
 	return s.emitClosed(r.Headers, open, true)
 }
 
-// observe advances the operator's time. Sessions that end before the returned time are closed.
+// observe advances s.observed. Sessions that end before the returned time are closed.
 func (s *sessionAggregation[K, A]) observe(now int64) (open int64) {
 	*s.observed = max(*s.observed, now)
 	return s.closing.upTo(*s.observed - s.grace - s.gap)
 }
 
-// atTime closes sessions without a record.
+// atTime closes sessions when event time advances without a record.
 func (s *sessionAggregation[K, A]) atTime(now int64) error {
 	return s.emitClosed(nil, s.observe(now), false)
 }
 
-// take stores the session of r, unless it has closed.
+// take adds r to its session, which is the argument now. If that session has closed, r is late.
 func (s *sessionAggregation[K, A]) take(r *flow.Record, now session, old opt.V[A], open int64) error {
 	switch {
 	case now.end >= open:
@@ -168,7 +168,7 @@ func (s *sessionAggregation[K, A]) take(r *flow.Record, now session, old opt.V[A
 	return nil
 }
 
-// find collects the open sessions that r touches. A session that ends before open accepts no record, even if it is
+// find collects the open sessions that r touches. A session is closed if it ends before the time open, even if it is
 // still in the store.
 func (s *sessionAggregation[K, A]) find(r *flow.Record, open int64) error {
 	var err error
@@ -176,8 +176,8 @@ func (s *sessionAggregation[K, A]) find(r *flow.Record, open int64) error {
 	return err
 }
 
-// replace adds r to the session now, and stores that in place of the sessions that it merges. A session whose bounds do
-// not change is updated in place.
+// replace adds r to the merged session, which is the argument now, and stores it in place of the sessions in s.joined.
+// A session whose bounds do not change is updated in place.
 func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.V[A]) error {
 	update := s.updater.untyped.updateFunc(false) // a merge has made a new result, and Share protects shared results
 	if len(s.joined) == 1 && s.updater.untyped.Change != nil && s.updater.untyped.copyResult != nil {
@@ -228,7 +228,7 @@ func (s *sessionAggregation[K, A]) update(r *flow.Record, at session, old, now o
 	})
 }
 
-// emitClosed emits the sessions that end before open and have not been emitted yet.
+// emitClosed emits the sessions that end before the time open and have not been emitted yet.
 func (s *sessionAggregation[K, A]) emitClosed(headers []processor.Header, open int64, afterRecord bool) error {
 	if !s.closing.beginScan(open, afterRecord) {
 		return nil

@@ -44,12 +44,12 @@ func (s Suppression) check(windowed bool) error {
 // A closeRule says when the windows of a table close.
 type closeRule struct {
 	end    func(key any) int64
-	grace  int64 // ms from end until the window closes; 1 more if end is inside the window
-	length int64 // the most ms by which a result's timestamp precedes end
+	grace  int64 // ms from a window's end until it closes; 1 more if the end is inclusive
+	length int64 // the maximum ms from a result's timestamp to its window's end
 	merge  bool  // windows replace each other, as sessions do
 
 	store *plan.Store // of the aggregation
-	life  int64       // ms; a window is gone from store after a record this much later than one of its own
+	life  int64       // a window leaves the store when a record is this many ms later than one of its records
 }
 
 // Suppress implements ktable.KTable.Suppress.
@@ -72,8 +72,8 @@ func Suppress[K, V any](t *Table, name string, rule Suppression) *Table {
 	return out
 }
 
-// closeWindows returns the upstream operators that emit the updates of the windows in stores, and records that the node
-// by closes their windows.
+// closeWindows returns the upstream aggregations that write the given stores and emit their updates. It records the
+// given node as their [plan.Node.ClosedBy].
 func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
 	for _, n := range by.Upstream() {
 		if n.UsesWatermark && n.DelayMs == 0 && slices.Contains(stores, n.Stores[0]) {
@@ -83,8 +83,8 @@ func closeWindows(by *plan.Node, stores []*plan.Store) (windows []*plan.Node) {
 	return windows
 }
 
-// buffered adds an operator that holds the changes of t back in a store. setUp configures when they are emitted, in
-// each task.
+// buffered adds an operator that holds the changes of t back in a store. In each task, the function setUp configures
+// when the changes are emitted.
 func buffered[K, V any](t *Table, op, name string, setUp func(plan.Env, *plan.Node, *suppressor[K, V])) *Table {
 	what := fmt.Sprintf("store %q", name)
 	keys, values := t.changes.KeySerde(what), flow.Values(t.changes.T, t.values, t.changes.Value, what)
@@ -137,7 +137,7 @@ func emittedRows[K, V any](rows func(plan.Env) Lookup, name string) func(plan.En
 	}
 }
 
-// forever is the wait of rows that stream time never releases.
+// forever is the suppressor.wait for rows that stream time never releases.
 const forever = math.MaxInt64
 
 // A suppressor is a Suppress or an EmitEvery in one task.
@@ -149,9 +149,9 @@ type suppressor[K, V any] struct {
 	forgets    bool                // drop a row that is deleted before it was ever emitted
 	markShared Rows[K, V]          // if set, called before a row is emitted; see onlyBuffered
 	null       func(V) bool        // nil if V has no null
-	observed   *int64              // the operator's time
+	observed   *int64              // the highest watermark so far
 	watermark  plan.Watermark
-	closes     []*int64 // the times of the operators whose windows this one closes
+	closes     []*int64 // the observed times of the aggregations whose windows this operator closes
 	next       flow.Next[K, flow.Change[V]]
 	buffer     buffer[K, V]
 	chunks     plan.Portions
@@ -174,8 +174,8 @@ func (s *suppressor[K, V]) process(r processor.Record[K, flow.Change[V]]) error 
 	return s.release()
 }
 
-// keepOrder emits all due rows that the last chunk left behind, if the new change would replace or overtake one of
-// them.
+// keepOrder handles a change that arrives while due rows are still waiting for the next chunk of work. If the change
+// would replace or overtake one of those rows, keepOrder emits them all first.
 func (s *suppressor[K, V]) keepOrder(key K, at int64) error {
 	if err := s.buffer.load(); err != nil {
 		return err
@@ -196,9 +196,9 @@ func (s *suppressor[K, V]) keepOrder(key K, at int64) error {
 	return s.sendDue(nil)
 }
 
-// rest emits the next chunk.
+// rest emits the next chunk of rows. Many due rows are emitted in chunks, with commits in between.
 func (s *suppressor[K, V]) rest() error {
-	if !s.buffer.loaded { // a spilled buffer stays spilled: an index would delete all its time rows at once
+	if !s.buffer.loaded { // stay spilled, because building an index would delete all time rows at once
 		if err := s.buffer.read(true); err != nil {
 			return err
 		}
@@ -220,7 +220,7 @@ func (s *suppressor[K, V]) nextDue() int64 {
 	return plan.After(s.buffer.first, s.wait)
 }
 
-// atTime emits the due rows without a record. The windows that it emits accept no more records.
+// atTime emits the due rows when event time advances without a record. The emitted windows accept no more records.
 func (s *suppressor[K, V]) atTime(now int64) error {
 	*s.observed = max(*s.observed, now)
 	for _, observed := range s.closes {
@@ -267,7 +267,7 @@ func (s *suppressor[K, V]) release() error {
 			return err
 		}
 	}
-	if s.chunks.Stopped && s.full() { // due rows do not count
+	if s.chunks.Stopped && s.full() { // emit all due rows first, so that they do not count towards the limit
 		if err := s.sendDue(nil); err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ type buffer[K, V any] struct {
 	rows        serde.Serde[bufferedChange[V]]
 	store       *statestore.KeyValueStore[bufferedKey[K], bufferedChange[V]]
 	core        *bufferStore
-	countsBytes bool // bytes is maintained
+	countsBytes bool // the field bytes is kept up to date
 
 	bytes int64 // the size of the rows
 	first int64 // no row has an earlier time
@@ -33,10 +33,10 @@ type buffer[K, V any] struct {
 	prefetch   statestore.Prefetcher // receives the next keys of index
 	later      iter.Seq[[]byte]      // the keys after those
 	prefetched int                   // how many of the first keys have been prefetched
-	movedAt    int64                 // the value of first when the spill began
+	movedAt    int64                 // the value of the field first when the spill began
 	spilled    int                   // the length of the index when it was dropped
-	ahead      int64                 // ms that the last scan of time rows read past the due time without finding one
-	passed     bufferedKey[K]        // if its row is set, scans of its time resume here, to skip tombstones
+	ahead      int64                 // how far scans of time rows read past the due time, in ms
+	passed     bufferedKey[K]        // if passed.row is set, a scan from passed.at resumes here, to skip tombstones
 	batch      []bufferedKey[K]      // due rows that a scan has found, with the times of their time rows
 
 	decoded bufferedKey[K] // the last key that was taken from the index
@@ -61,7 +61,7 @@ type bufferStore struct {
 	hints  []byte
 }
 
-// Prefetcher overrides the method of the embedded store, which would mistake record keys for store keys.
+// Prefetcher overrides the method of the embedded store, because the buffer's store keys differ from record keys.
 func (s *bufferStore) Prefetcher() statestore.Prefetcher {
 	prefetch := s.KeyValueCore.Prefetcher()
 	return func(keys [][]byte, _ iter.Seq[[]byte]) { s.prefetchRows(prefetch, keys) }
@@ -103,7 +103,7 @@ func (b *buffer[K, V]) setRow(key K) error {
 	return nil
 }
 
-// cell returns the cell of a key, for one call of set or remove.
+// cell returns the store's cache entry for a key. It is valid for one call of set or remove.
 func (b *buffer[K, V]) cell(key K) (*statestore.Cell[bufferedChange[V]], error) {
 	if err := b.setRow(key); err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func (b *buffer[K, V]) reserve() bool {
 	return b.core.Reserve(b.reserved)
 }
 
-// remove removes the row of c, if there is one. Its index entry stays, and is skipped when it is due.
+// remove removes the row of c, if there is one. The row's index entry stays, and is skipped when it becomes due.
 func (b *buffer[K, V]) remove(c *statestore.Cell[bufferedChange[V]], timestamp int64) error {
 	if !c.OK {
 		return nil
@@ -187,7 +187,8 @@ func (b *buffer[K, V]) size(h bufferedChange[V]) (int64, error) {
 	return int64(len(b.row) + len(value)), err
 }
 
-// takeUpTo passes the rows up to the time to to take, until the chunk ends. Their deletions get the timestamp.
+// takeUpTo removes the rows up to the given time, and passes them to the function take. It stops when the chunk p ends.
+// The argument timestamp is for the deletions in the store.
 func (b *buffer[K, V]) takeUpTo(to, timestamp int64, p *plan.Portions, take taker[K, V]) error {
 	if b.index == nil {
 		return b.scanUpTo(to, timestamp, p, take)
@@ -200,8 +201,8 @@ func (b *buffer[K, V]) takeUpTo(to, timestamp int64, p *plan.Portions, take take
 	return nil
 }
 
-// takeOldest passes the first row to take, or only removes an index entry that has no row. The buffer must not be
-// empty.
+// takeOldest removes the first index entry, and passes its row, if it still has one, to the function take. The buffer
+// must not be empty.
 func (b *buffer[K, V]) takeOldest(timestamp int64, take taker[K, V]) error {
 	if b.index == nil {
 		return b.scanOldest(timestamp, take)
@@ -232,7 +233,7 @@ func (b *buffer[K, V]) takeOldest(timestamp int64, take taker[K, V]) error {
 	return take(p.key, h)
 }
 
-// removeAt removes and returns the current row, if its time is at.
+// removeAt removes and returns the current row, if that row has the given time.
 func (b *buffer[K, V]) removeAt(at, timestamp int64) (h bufferedChange[V], ok bool, err error) {
 	c, err := b.store.Cell(bufferedKey[K]{row: b.row})
 	if err != nil || !c.OK || c.Value.at != at {

@@ -10,7 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// load reads the buffer before its first use, and again when a spilled buffer has shrunk to a quarter.
+// load rebuilds the buffer's index before the first use. It tries again when a spilled buffer, which orders its rows by
+// time rows in the store (suppress_spilled.go), has shrunk to a quarter of its size at the spill.
 func (b *buffer[K, V]) load() error {
 	if b.loaded && (b.index != nil || 4*b.count >= b.spilled) {
 		return nil
@@ -18,7 +19,7 @@ func (b *buffer[K, V]) load() error {
 	return b.read(false)
 }
 
-// read reads the buffer from its store. With keepTimes, a buffer that has time rows gets no index.
+// read reads the buffer from its store. If keepTimes is true, a buffer that has time rows stays spilled.
 func (b *buffer[K, V]) read(keepTimes bool) error {
 	b.prefetch = b.core.KeyValueCore.Prefetcher()
 	b.loaded, b.count, b.bytes, b.first, b.index, b.reserved, b.prefetched = false, 0, 0, math.MaxInt64, &duequeue.Index{}, 0, 0
@@ -49,7 +50,7 @@ func (b *buffer[K, V]) read(keepTimes bool) error {
 	return err
 }
 
-// eachRow calls fn for the rows and then for the time rows. During each call, the row of that key is the current row.
+// eachRow calls fn for the rows and then for the time rows. Before each call, it sets b.row to the row's store key.
 func (b *buffer[K, V]) eachRow(fn func(p bufferedKey[K], h bufferedChange[V], timestamp int64) error) error {
 	sc := b.store.All(statestore.Forward)
 	defer sc.Close() //nolint:errcheck // Err has told
@@ -74,9 +75,9 @@ func (b *buffer[K, V]) loadRow(h bufferedChange[V]) error {
 	return err
 }
 
-// A pairing finds the rows that may lack their time row, without store lookups. Rewriting all time rows instead would
-// keep them in memory until the next commit. A row and its time row have the same hash, so they cancel out in one of
-// the XOR sums.
+// A pairing finds the rows that may lack their time row after a crash, without store lookups. A row and its time row
+// have the same hash, which is XORed into one of the sums, so a complete pair cancels out. Only the rows of a nonzero
+// sum need a new time row. Rewriting all time rows would keep them in memory until the next commit.
 type pairing struct {
 	seed maphash.Seed
 	sums [1 << 12]uint64

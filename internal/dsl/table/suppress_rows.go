@@ -13,16 +13,16 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// The rows of a Suppress store, in key order:
+// The entries of a Suppress store, in key order, as store key -> value:
 //
 //	row:  0 | key                -> 1 | time, timestamp: varints | headers | old | now
 //	time: 1 | time 8 bytes | key -> 0
 //
-// headers is their number, followed by the length and bytes of each key and value. old and now are each the length plus
-// 2 and the bytes, or 0 for no value, or 1 for the null of the type. Numbers are varints.
+// The field headers holds the number of headers, and then the length and bytes of each key and value. The fields old
+// and now each hold a value's length plus 2 and its bytes, or 0 for no value, or 1 for a null. Numbers are varints.
 //
-// Only a spilled buffer has time rows (suppress_spilled.go). When a task starts, any time row may be missing, or lack
-// its row.
+// Entries of the second kind, time rows, order the rows by time if the index does not fit into memory
+// (suppress_spilled.go). When a task starts, a row may lack its time row, and vice versa.
 
 // A bufferedKey is the store key of a row or a time row.
 type bufferedKey[K any] struct {
@@ -30,7 +30,7 @@ type bufferedKey[K any] struct {
 	at    int64 // if timed
 	key   K
 	bare  bool   // a scan bound without a key
-	row   []byte // if not nil, the encoded store key of the row; it replaces key
+	row   []byte // if not nil, the row's encoded store key, which is used in place of the field key
 }
 
 // A bufferedChange is the value of a row: the latest change that is held back.

@@ -11,15 +11,15 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// A buffer whose index has outgrown its memory budget spills: it writes a time row to the store for each row, and scans
-// those in place of the index.
+// A buffer (suppress_buffer.go) spills if its in-memory index outgrows its memory budget. For each row, it then writes
+// a time row: a store entry that sorts by the row's time. Scans of the time rows replace the index.
 
 // Spilled implements [plan.Buffer]. It is true from the start of the spill.
 func (s *bufferStore) Spilled() bool {
 	return s.of != nil && s.of.loaded && (s.of.index == nil || s.of.moving != nil)
 }
 
-// movedPerRow is the number of older rows that get their time row with each new row. Written all at once, time rows
+// movedPerRow is how many older rows get their time row each time that a row is added. Writing all time rows at once
 // would take several times the index's memory until the next commit.
 const movedPerRow = 8
 
@@ -37,7 +37,7 @@ func (b *buffer[K, V]) spill(h bufferedChange[V]) error {
 		if !ok {
 			began := b.moving.Len()
 			b.dropIndex()
-			b.first, b.spilled = min(b.first, b.movedAt), max(b.spilled, began) // scans also find the time rows of rows that have left
+			b.first, b.spilled = min(b.first, b.movedAt), max(b.spilled, began) // scans will also find time rows whose rows are gone
 			return nil
 		}
 		if at >= b.first {
@@ -59,8 +59,7 @@ func (b *buffer[K, V]) putTime(at int64, row []byte, timestamp int64) error {
 	return b.store.Put(bufferedKey[K]{timed: true, at: at, row: row}, bufferedChange[V]{mark: true}, timestamp)
 }
 
-// addTime adds the time row of the current row. If it is deleted before the next commit, the changelog gets no
-// tombstone.
+// addTime adds the time row for b.row. Deleting it before the next commit writes no tombstone to the changelog.
 func (b *buffer[K, V]) addTime(h bufferedChange[V]) error {
 	if h.at == b.passed.at {
 		b.passed.row = nil
@@ -72,7 +71,7 @@ func (b *buffer[K, V]) addTime(h bufferedChange[V]) error {
 	return err
 }
 
-// dropTime deletes a time row of the current row.
+// dropTime deletes the time row that b.row has for the given time.
 func (b *buffer[K, V]) dropTime(at, timestamp int64) error {
 	return b.store.Delete(bufferedKey[K]{timed: true, at: at, row: b.row}, timestamp)
 }
@@ -80,8 +79,8 @@ func (b *buffer[K, V]) dropTime(at, timestamp int64) error {
 // maxScanAhead is the most that a scan reads past the due time: a minute, in ms.
 const maxScanAhead = 60_000
 
-// scanUpTo is takeUpTo for a spilled buffer. It scans past the due time to learn when the next row is due, and doubles
-// that distance each time it finds none.
+// scanUpTo is takeUpTo for a spilled buffer. It scans a little past the due time, to learn when the next row is due.
+// Each time that it finds no row there, it doubles the distance.
 func (b *buffer[K, V]) scanUpTo(due, timestamp int64, chunks *plan.Portions, take taker[K, V]) error {
 	if b.count == 0 {
 		b.first = math.MaxInt64
@@ -120,11 +119,10 @@ func (b *buffer[K, V]) scanUpTo(due, timestamp int64, chunks *plan.Portions, tak
 	return nil
 }
 
-// batchRows is the number of rows that are read from the backing store together. The rows of one window are adjacent
-// there.
+// batchRows is how many rows are read together. That is fast, because the rows of a window are adjacent on disk.
 const batchRows = 256
 
-// takeBatch passes the rows of the batch to take, and empties the batch.
+// takeBatch passes the rows of b.batch to the function take, and empties the batch.
 func (b *buffer[K, V]) takeBatch(timestamp int64, take taker[K, V]) error {
 	batch := b.batch
 	b.batch = batch[:0]
@@ -135,8 +133,8 @@ func (b *buffer[K, V]) takeBatch(timestamp int64, take taker[K, V]) error {
 	return err
 }
 
-// scanOldest is takeOldest for a spilled buffer. It scans time spans of growing length, because a scan copies the write
-// buffer's rows in its span.
+// scanOldest is takeOldest for a spilled buffer. It starts with a short time span and widens it, because a scan copies
+// all uncommitted rows in its span.
 func (b *buffer[K, V]) scanOldest(timestamp int64, take taker[K, V]) error {
 	for length := int64(1); ; length *= 2 {
 		to := b.first + length - 1
@@ -155,8 +153,7 @@ func (b *buffer[K, V]) scanOldest(timestamp int64, take taker[K, V]) error {
 	}
 }
 
-// eachTime calls fn for the time rows between from and to, both included, in order of time and key, until fn returns
-// false.
+// eachTime calls fn for the time rows in [from, to], in order of time and key, until fn returns false.
 func (b *buffer[K, V]) eachTime(from, to int64, fn func(bufferedKey[K]) (bool, error)) error {
 	end := opt.None[bufferedKey[K]]()
 	if to < math.MaxInt64 {
@@ -180,7 +177,7 @@ func (b *buffer[K, V]) eachTime(from, to int64, fn func(bufferedKey[K]) (bool, e
 	return sc.Err()
 }
 
-// takeAt passes the row of a time row to take.
+// takeAt finds the row that belongs to the time row p, and passes it to the function take.
 func (b *buffer[K, V]) takeAt(p bufferedKey[K], timestamp int64, take taker[K, V]) error {
 	if err := b.setRow(p.key); err != nil {
 		return err

@@ -18,12 +18,12 @@ type Table struct {
 	values        serdecore.Untyped // if zero, found by type when needed
 	old           *oldValueNeed
 	rows          func(env plan.Env) Lookup // builds a task's lookup; nil if rows cannot be looked up
-	earlierRows   rowsFor                   // set if earlier rows are available, but not from the changes
+	earlierRows   rowsFor                   // finds a row's earlier versions; set if the changes do not provide them
 	stores        []*plan.Store             // the stores that rows reads
-	own           *plan.Store               // holds the rows; nil if they are computed from another table's
+	own           *plan.Store               // the store of the rows; nil if they are computed from another table's
 	closes        *closeRule                // nil unless the rows are windows that close
-	emitsLate     bool                      // rows change before their changes are emitted
-	inPlace       bool                      // the aggregation modifies a row in place until it is looked up
+	emitsLate     bool                      // lookups see a new row before its change is emitted
+	inPlace       bool                      // the aggregation modifies a row in place, unless the row was looked up
 	asOf          func(env plan.Env) AsOf   // nil if lookups do not depend on time
 	expiry        *expiryRule               // nil if rows do not expire
 	history       *history                  // nil if the table is not versioned

@@ -26,8 +26,8 @@ func (s *typedUpdater[A]) apply(update UpdateFunc, old opt.V[A], value any) opt.
 	return opt.V[A]{Value: s.now, OK: true}
 }
 
-// ofCell is [Updater.updateFunc] for a result that was read from a list of rows. That result may be a decoded copy of
-// the value in the row's cell c. Only the cell's value may be modified, so ofCell replaces *result with it.
+// ofCell is [Updater.updateFunc] for a result from a scan of the store, which may be a copy. An update in place must
+// modify the store's own value, which is in the cache entry c. So ofCell sets *result to that value.
 func (s *typedUpdater[A]) ofCell(c *statestore.Cell[A], result *opt.V[A]) UpdateFunc {
 	if !c.OK || c.Lent() {
 		return s.untyped.Next
@@ -57,7 +57,7 @@ func (s *typedUpdater[A]) detached(result A) A {
 	return s.replaced(result, f)
 }
 
-// merged calls merge safely on results that others may hold.
+// merged returns merge(a, b), without modifying results that other operators may hold.
 func (s *typedUpdater[A]) merged(merge func(A, A) A, a, b A) A {
 	if s.untyped.undeclared {
 		a = s.replaced(a, s.untyped.copyResult)
@@ -65,7 +65,7 @@ func (s *typedUpdater[A]) merged(merge func(A, A) A, a, b A) A {
 	return merge(a, s.replaced(b, s.untyped.copyResult))
 }
 
-// joining wraps join so that it does not modify the panes of a count window, which others may hold.
+// joining wraps the function join so that it works on copies of a count window's partial aggregates, which are shared.
 func joining[A any](s Updater, join func([]A) A) func([]A) A {
 	if s.copyResult == nil || join == nil {
 		return join

@@ -15,8 +15,8 @@ import (
 // An AsOf returns the row of a key as it was at a time, in one task. The row is valid until the next call.
 type AsOf = func(key any, at int64) (row any, err error)
 
-// History reports whether a lookup depends on its time. kept is how long earlier values are kept, or 0 if the table is
-// not versioned.
+// History reports whether the result of a lookup depends on the time that is passed to it. The result kept is how long
+// earlier values are kept, or 0 if the table is not versioned.
 func (t *Table) History() (timed bool, kept time.Duration) {
 	if t.history != nil {
 		kept = t.history.kept
@@ -30,7 +30,7 @@ type history struct {
 	changedAfter func(plan.Env) func(key any, at int64) (bool, error)
 }
 
-// latestVersions returns t without the changes that are older than the latest one of their row.
+// latestVersions returns t without out-of-order changes: those that are older than their row's latest change.
 func latestVersions(t *Table) *Table {
 	if t.history == nil {
 		return t

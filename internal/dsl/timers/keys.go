@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// ties orders per-key timers with equal times. These timers have no sequence numbers. They fire in the order of their
-// encoded keys, which is the same after a restart, and are sorted when the first of them is taken.
+// ties orders the timers of a [NewKeyQueue] that have equal times. They fire in the order of their encoded keys, which
+// is the same after a restart. They are sorted when the first of them is taken.
 type ties[R any] struct {
 	byKey   bool
-	sorted  bool // the entries with time at are sorted and at the front of the run
+	sorted  bool // the entries whose time is ties.at are sorted, and at the front of Queue.run
 	at      int64
 	encoded []byte
 	keyed   []keyed
@@ -33,7 +33,7 @@ func sortKeyed(all []keyed) {
 }
 
 // NewKeyQueue is [NewQueue] for per-key timers, which are added with the number 0. See [Queue.Announce] for key and
-// prefetchers. For times after its from argument, scan may return the rows of one time in any order.
+// prefetchers. Only the rows of its starting time must come out of the scan in key order.
 func NewKeyQueue[R any](scan Scan[R], save func(at, number int64, row R) error, key func(dst []byte, row R) ([]byte, error), prefetchers ...statestore.Prefetcher) *Queue[R] {
 	q := &Queue[R]{scan: scan, save: save, ties: ties[R]{byKey: true}}
 	q.Announce(func(dst []byte, _ int64, row R) ([]byte, error) { return key(dst, row) }, prefetchers...)
@@ -41,7 +41,7 @@ func NewKeyQueue[R any](scan Scan[R], save func(at, number int64, row R) error, 
 	return q
 }
 
-// sortTies moves the entries with the earliest time, at, to the front of the run and sorts them by key.
+// sortTies moves the entries with the given time, which is the earliest, to the front of q.run and sorts them by key.
 func (q *Queue[R]) sortTies(at int64) (err error) {
 	for len(q.heap) > 0 && q.heap[0].at == at {
 		if q.head == 0 {
@@ -78,8 +78,8 @@ func (q *Queue[R]) sortTies(at int64) (err error) {
 	return nil
 }
 
-// InvertedScan returns the [Scan] for [NewKeyQueue] over a store in which later times sort first. place returns the
-// store key of a timer, or the lowest key of a time if row is nil. split is its inverse.
+// InvertedScan returns the [Scan] for [NewKeyQueue] over a store in which later times sort first. The function place
+// returns the store key of a timer, or the lowest store key of a time if row is nil. The function split is its inverse.
 func InvertedScan[P, V, R any](store *statestore.KeyValueStore[P, V], place func(at int64, row *R) P, split func(P) (int64, R)) Scan[R] {
 	return func(from int64, first *R, fn func(at, number int64, row R) bool) error {
 		from = max(from, 0)

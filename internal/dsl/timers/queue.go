@@ -21,13 +21,14 @@ const maxLoaded = 1 << 16
 type Queue[R any] struct {
 	scan Scan[R]
 	save func(at, number int64, row R) error
-	// Most rows are added in order, and are appended to run, whose live part starts at head. The others go to heap.
+	// Most rows are added in order, and are appended to the slice run, in which the entries before head are already
+	// taken. Rows that are added out of order go to the heap.
 	run, heap []entry[R]
 	head      int
 	// known is a time up to which all rows of the store are in memory. Later rows may be only in the store.
 	known int64
-	// unread is the first row that the last load did not read; its time is known+1. It is nil if another row may
-	// precede it.
+	// unread is the row at which the last load stopped, and at which the next load starts. Its time is known+1. It is
+	// nil if the next load must start with the first row of that time.
 	unread *R
 	loaded bool  // the last load succeeded, so known is valid
 	new    int   // number of entries that are not in the store yet
@@ -46,12 +47,12 @@ func (a *entry[R]) before(b *entry[R]) bool {
 	return a.at < b.at || a.at == b.at && a.number < b.number
 }
 
-// A Scan calls fn for the rows of a store whose time is at least from, the earliest first, until fn returns false. If
-// first is not nil, it is a row with time from, and the scan may start there.
+// A Scan calls fn for the rows of a store, in order of time, until fn returns false. It starts at the time from. If the
+// argument first is not nil, it is a row with that time, and the scan may start at that row.
 type Scan[R any] = func(from int64, first *R, fn func(at, number int64, row R) bool) error
 
-// NewQueue returns a queue of the rows in a store. save writes a row to the store. If save is nil, the caller writes
-// each row before Add.
+// NewQueue returns a queue of the rows in a store. The function save writes a row to the store. If it is nil, the
+// caller must write each row before Add.
 func NewQueue[R any](scan Scan[R], save func(at, number int64, row R) error) *Queue[R] {
 	q := &Queue[R]{scan: scan, save: save}
 	_ = q.load() // on an error, Take retries and reports it
@@ -133,7 +134,7 @@ func (q *Queue[R]) evictLatest() {
 	q.dropUnknown()
 }
 
-// dropUnknown drops the rows that are later than known from memory, saving them first.
+// dropUnknown saves the rows that are later than q.known, and drops them from memory.
 func (q *Queue[R]) dropUnknown() {
 	for n := len(q.run) - 1; n >= q.head && q.run[n].at > q.known; n-- {
 		if q.run[n].new {
@@ -167,8 +168,8 @@ func (q *Queue[R]) Next() int64 {
 	return q.known + 1
 }
 
-// Crowded returns a time at which roughly more than the given number of rows may be due, or Never. After a Take that
-// found no due row, the result is later than that Take's time.
+// Crowded estimates the time at which more than the given number of rows are due, or returns Never. If Take(now) has
+// just found no due row, the result is later than now.
 func (q *Queue[R]) Crowded(rows int) int64 {
 	at := min(q.known, Never-1) + 1
 	if i := q.head + rows; i < len(q.run) {
@@ -260,7 +261,7 @@ func (q *Queue[R]) load() error {
 	})
 	if q.loaded = err == nil; !q.loaded {
 		q.run, q.known = nil, -1
-	} else if q.ties.byKey && q.known != Never && q.known >= from { // the rows loaded for the last time may not be the first in key order
+	} else if q.ties.byKey && q.known != Never && q.known >= from { // the last time may be only partly loaded, so its rows cannot be sorted by key
 		q.dropUnknown()
 	}
 	return err

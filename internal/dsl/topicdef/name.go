@@ -8,9 +8,8 @@ import "fmt"
 // valid directory name.
 const maxName = 249
 
-// CheckName returns nil if Kafka accepts name as the name of a topic: 1 to 249 of the
-// characters a-z, A-Z, 0-9, '.', '_' and '-', other than "." and ".."
-// (org.apache.kafka.common.internals.Topic).
+// CheckName returns nil if Kafka accepts name as the name of a topic. A name consists of 1 to 249 of the characters
+// a-z, A-Z, 0-9, '.', '_' and '-', and is neither "." nor ".." (org.apache.kafka.common.internals.Topic).
 func CheckName(name string) error {
 	switch {
 	case name == "":

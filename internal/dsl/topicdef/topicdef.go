@@ -98,8 +98,8 @@ func checkSerde(s serdecore.Untyped) error {
 	return errors.New("the serde given is not valid: it needs Name, Append and Decode")
 }
 
-// WithTime returns a copy of t with a declared event time. typed is the user's function, and field calls it. If both are nil,
-// the event time is the record's timestamp.
+// WithTime returns a copy of t with a declared event time. The argument typed is the user's function, and field is an
+// untyped wrapper of it. If both are nil, the event time is the record's timestamp.
 func (t *Untyped) WithTime(typed any, field func(any) time.Time) *Untyped {
 	t = new(*t)
 	switch t.Time = (EventTime{Declared: true}); {

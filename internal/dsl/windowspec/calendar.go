@@ -36,7 +36,7 @@ func (s Time) CalendarName() string {
 	return ""
 }
 
-// The units of a calendar, as their maximum number of days.
+// The units of a calendar. The value of each is its maximum number of days.
 const (
 	day   = 1
 	week  = 7
@@ -85,8 +85,8 @@ func (c calendar) bounds(timestamp int64) (start, end int64) {
 	return max(from.UnixMilli(), 0), to.UnixMilli()
 }
 
-// reaches returns the first moment at which the zone's clock shows date, which is given in UTC, or a later time.
-// time.Date does not say which moment it takes for a time that is skipped or repeated.
+// reaches returns the first moment at which the zone's clock shows date or a later time. The clock reading date is
+// passed as a UTC time. time.Date would not do: its result is unspecified for a time that is skipped or repeated.
 func (c calendar) reaches(date time.Time) time.Time {
 	for t := date.Add(-24 * time.Hour).In(c.zone); ; {
 		_, offset := t.Zone()

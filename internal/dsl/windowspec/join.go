@@ -45,8 +45,7 @@ func (s Join) GraceMs() int64 { return s.grace.Milliseconds() }
 
 // KeepMs is how long the join keeps a stream's records, in ms: a record stays in its store until the highest timestamp
 // in the store is that far ahead of it. The result is at least 1, so that two records of the same millisecond can match
-// even if the window and the grace period are both 0 ms. In that case Kafka Streams 4.3 keeps no records, and so finds
-// no matches.
+// even if the window and the grace period are both 0 ms. Kafka Streams 4.3 finds no matches with those settings.
 func (s Join) KeepMs() int64 { return max(1, s.BeforeMs()+s.AfterMs()+s.GraceMs()) }
 
 // DefaultGraceMs is the part of GraceMs that the user did not ask for: the default grace period in ms, or 0 if Grace
