@@ -29,8 +29,8 @@ type Plan struct {
 // share. A task runs one Sub for one partition.
 type Sub struct {
 	// Name is the topic of the first source, or is derived from that source's pattern. No other Sub reads that topic,
-	// so the name and the state directory survive changes to the rest of the topology. If Subs were numbered, adding an
-	// operator could give one Sub the directory of another.
+	// so the name, and the state directory that is named after it, survive changes to the rest of the topology. Numbers
+	// would not: adding an operator could give one Sub the directory of another.
 	Name    string
 	Nodes   []*Node // in the order of definition: parents first
 	Sources []*Node // if several read one topic, each gets every record
@@ -41,7 +41,7 @@ type Sub struct {
 	// keep their state when they move to another topology.
 	Topology string
 
-	precedence map[string]Precedence // by origin, for all sources of the graph
+	precedence map[string]Precedence // by topic or pattern, for all sources of the graph
 	order      *ordering
 }
 
@@ -219,7 +219,7 @@ func (s *Sub) using(st *Store) iter.Seq[*Node] {
 	}
 }
 
-// sourcesOf adds the topics whose records reach n.
+// sourcesOf adds the topics whose records reach n to the set topics.
 func sourcesOf(n *Node, m Matches, topics map[string]bool) {
 	for _, up := range n.Upstream() {
 		for _, t := range m.Of(up) {

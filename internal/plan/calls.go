@@ -30,8 +30,8 @@ type Call interface {
 	Run(ctx context.Context) error
 }
 
-// A RowCall is a Call that reads and changes the row of its key. Consecutive calls of a key that go to a
-// goroutine together use one copy of the row: the first call loads and saves it, and the others share it.
+// A RowCall is a Call that reads and changes the row of its key. If a goroutine gets several calls of one key in a
+// batch, they use one copy of the row: the first call loads and saves the copy, and the others share it.
 type RowCall interface {
 	Call
 	Load() error
@@ -66,7 +66,7 @@ func (s *Sub) Levels() map[*Node]int {
 	return levels
 }
 
-// levels returns the lowest levels that put each pair in ties at the same level, or false if that is impossible.
+// levels returns the lowest levels at which the two nodes of each pair in ties are equal, or false if there are none.
 func (s *Sub) levels(ties [][2]*Node) (map[*Node]int, bool) {
 	levels, most := map[*Node]int{}, len(s.Concurrent())
 	for changed := true; changed; {
@@ -108,8 +108,8 @@ func (s *Sub) Concurrent() []*Node {
 // Remembers reports whether n may keep state or time, so that its results may depend on the order of records.
 func (n *Node) Remembers() bool { return len(n.Stores) > 0 || n.OwnState }
 
-// keepsOrder reports whether the concurrent operator n must emit its results in input order. It must if a stateful
-// operator is downstream, even across topics. If n keeps the order per key, a downstream merge also requires it.
+// keepsOrder reports whether the concurrent operator n must emit its results in input order. That is so if a stateful
+// operator is downstream, even across topics, or if n keeps the order per key and a merge is downstream.
 func (g *Graph) keepsOrder(n *Node) bool {
 	seen := map[*Node]bool{}
 	var needs func(*Node) bool

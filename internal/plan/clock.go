@@ -2,8 +2,8 @@
 
 package plan
 
-// A Clock holds the watermark of one operator. Every record of the sources upstream of the operator advances it, even a
-// record that does not reach the operator. The other inputs of the task do not advance it.
+// A Clock holds the watermark of one operator: the event time that the operator has reached. Every record of an
+// upstream source advances the clock, even if it does not reach the operator. The task's other inputs do not.
 type Clock struct {
 	Now  int64                 // NoTime before the first record
 	Due  int64                 // when Run is called; math.MaxInt64: never
@@ -30,7 +30,7 @@ func (c *Clock) Ring(at int64) error {
 // Before makes sure that Run is due no later than at.
 func (c *Clock) Before(at int64) { c.Due = min(c.Due, at) }
 
-// Portions returns the [Portions] for an operator whose rows become due by this clock.
+// Portions returns the [Portions] for an operator that uses this clock to decide which rows are due.
 func (c *Clock) Portions(crowded func(rows int) int64) Portions {
 	return Portions{Rest: func() error { return c.Ring(c.Now) }, Crowded: crowded, Clock: c}
 }

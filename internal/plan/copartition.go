@@ -18,8 +18,8 @@ type KeyedGroup struct {
 	// Opaque lists the sources with windowed keys that cannot be verified: the encoding does not separate key and
 	// window, and the producer may have hashed the key with or without its window.
 	Opaque []*Node
-	// Allowed holds the schemes that are consistent with the topology's declarations. If it is empty, the sources
-	// cannot be co-partitioned.
+	// Allowed holds the partitioning schemes that are consistent with the topology's declarations. If it is empty, the
+	// sources cannot be co-partitioned.
 	Allowed partitioning.Set
 	// Repartition is a source that reads a repartition topic, which determines the scheme; nil if there is none.
 	Repartition *Node

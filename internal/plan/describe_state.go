@@ -18,8 +18,8 @@ const DescriptionVersion = 1
 // An EncodingDescription lists the fields of a type that a store or a topic holds.
 type EncodingDescription struct {
 	Name string `json:"name"`
-	// Versions has the types of the fields by their paths: first for each version that is upgraded, then for the
-	// present one. A version is empty where its fields are not known.
+	// Versions has one map for each version of the type, the oldest first and the present one last. A map holds the
+	// types of the fields by their paths. It is empty if the fields are not known.
 	Versions []map[string]string `json:"versions"`
 }
 
@@ -30,8 +30,8 @@ type Rules struct {
 	OnClose bool   `json:"onClose,omitzero"` // results wait until their windows close
 	// RetentionMs is how long rows stay; 0: for ever.
 	RetentionMs int64 `json:"retentionMs,omitzero"`
-	// Stamps name the count windows or the patterns that rows are written for, with semicolons between them. Reading a
-	// row with another stamp is an error, unless DropsOthers is set.
+	// Stamps identify the count windows or patterns for which rows are written, and are separated by semicolons.
+	// Reading a row that was written for an unlisted stamp is an error, unless DropsOthers is set.
 	Stamps      string `json:"stamps,omitempty"`
 	DropsOthers bool   `json:"dropsOthers,omitzero"`
 }

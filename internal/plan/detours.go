@@ -8,9 +8,12 @@ import (
 	"strings"
 )
 
-// A Detour inserts a repartition topic before an operator, and returns the node that emits the records read back from
-// it. Build calls it if the operator's input has a higher stage than the records it is combined with, and so would
-// arrive too early. That input cannot wait for a loop that it feeds, but the new topic can. The numbers are stages:
+// A Detour inserts a repartition topic before an operator, and returns the node that reads the topic back.
+//
+// A loop is a path of repartition topics that leads back to its own sub-topology. An input that feeds a loop cannot
+// wait for the loop's records, so it runs ahead of them in event time: it has a higher stage (see stages.go). If an
+// operator combines the input with the loop, Build puts a detour on the input's edge, because the new topic can wait.
+// In this example, by-customer is the loop's topic, direct is the detour, and the numbers are stages:
 //
 //	orders (1) --+--> by-customer (0) --+--> join
 //	             +--> direct (0) -------+
@@ -24,7 +27,7 @@ func (g *Graph) addDetour(p *Plan, f flows) bool {
 			if awaited == nil {
 				continue
 			}
-			// Children of one node may share a store, and must keep their relative order.
+			// Reroute the siblings of n too: they may share a store with n, and must keep their relative order.
 			siblings := slices.DeleteFunc(slices.Clone(n.Parents[0].Children), func(c *Node) bool { return s.awaited(c, f) == nil })
 			name, direct := g.loopName(awaited, s), len(s.order.stages.of(n)) == 1
 			stays := n.Rekeyed || slices.ContainsFunc(s.combinedSources(n, f), f.isPartitionedByHand)
@@ -56,7 +59,7 @@ func (s *Sub) awaited(n *Node, f flows) *Node {
 	return nil
 }
 
-// combinedSources returns the sources whose records or rows are combined by the first stateful operator at or after n.
+// combinedSources finds the first stateful operator at or after n, and returns the sources whose data it combines.
 func (s *Sub) combinedSources(n *Node, f flows) []*Node {
 	for !n.Remembers() && len(n.Children) == 1 {
 		n = n.Children[0]
@@ -93,8 +96,8 @@ func (g *Graph) loopName(source *Node, s *Sub) string {
 	return cmp.Or(source.Topic, s.Name)
 }
 
-// reroute inserts the detour of n between n and its parent. direct is true if all of n's input has one stage. stays is
-// true if the partition of a record cannot be derived from its key.
+// reroute inserts the detour of n between n and its parent. The flag direct says that all of n's input has one stage.
+// The flag stays says that records must stay in their partition, because it cannot be derived from their keys.
 func (g *Graph) reroute(n *Node, loop string, direct, stays bool) {
 	parent, defined, name := n.Parents[0], len(g.Nodes), loop+"-merged"
 	if direct {

@@ -25,7 +25,7 @@ func (c *Current) Kept() Current {
 	return kept
 }
 
-// KeepWaited makes Waited return the same record even after its operator has moved on.
+// KeepWaited makes c.Waited keep returning its present record, even after the operator has gone on to other records.
 func (c *Current) KeepWaited() {
 	if c.Waited != nil {
 		waited := c.Waited()

@@ -14,10 +14,10 @@ import (
 // FieldChanges lists the differences between two versions of a type, as messages for the user.
 type FieldChanges struct {
 	Lost  []string // changes that lose data when old values are read
-	Grown []string // changes that keep old values readable, but not new values by the old type
+	Grown []string // changes after which the new type can read old values, but not the other way round
 }
 
-// EncodingsIn returns the encodings among all that are named in the format fingerprint of.
+// EncodingsIn returns the encodings that a store uses. The second argument is the store's format fingerprint.
 func EncodingsIn(all []EncodingDescription, of string) []EncodingDescription {
 	var used []EncodingDescription
 	for _, e := range all {
@@ -28,9 +28,9 @@ func EncodingsIn(all []EncodingDescription, of string) []EncodingDescription {
 	return used
 }
 
-// CompareFields compares the types that values were written with (was) to the types that they are read into before any
-// upgrade (is). keys names the encoding of a store's keys, or is "". A new field in a key counts as a loss, because the
-// key then does not match its old row.
+// CompareFields compares the encodings with which values were written (was) to those with which they are read, before
+// any upgrade (is). The string keys names the encoding of a store's keys, or is "". A new field in a key counts as a
+// loss, because the key then does not match its old row.
 func CompareFields(was, is []EncodingDescription, keys string) (all FieldChanges) {
 	for _, now := range is {
 		for _, old := range was {
@@ -42,7 +42,8 @@ func CompareFields(was, is []EncodingDescription, keys string) (all FieldChanges
 	return all
 }
 
-// KeysIn returns the name of a store's key encoding, which comes first in encodings, or "" if it is not among all.
+// KeysIn returns the first name in a store's comma-separated encodings, which is that of its keys. It returns "" if no
+// description has that name.
 func KeysIn(all []EncodingDescription, encodings string) string {
 	for _, e := range all {
 		if strings.HasPrefix(encodings, e.Name+",") {
@@ -123,9 +124,8 @@ func (p *Plan) RepartitionFields() map[string][]EncodingDescription {
 	return all
 }
 
-// LostInRecords lists the data that records of a repartition topic lose if they were written with the encodings was and
-// are read with is. It also reports removed encodings, because a topic, unlike a store, has no format fingerprint that
-// would reveal them.
+// LostInRecords is [CompareFields] for the records of a repartition topic, and returns only the losses. It also reports
+// removed encodings: a store records the names of its encodings and would notice, but a topic does not.
 func LostInRecords(was, is []EncodingDescription) []string {
 	lost := CompareFields(was, is, "").Lost
 	for _, old := range was {

@@ -10,7 +10,7 @@ import (
 // flows follows records across tasks, through the topics that the application both writes and reads.
 type flows struct {
 	writers  map[string][]*Node // by topic
-	readers  map[string][]*Node // by origin
+	readers  map[string][]*Node // by topic or pattern
 	passing  map[string]bool    // output topics that connect sub-topologies like repartition topics: see passesOn
 	lookedUp map[*Node]bool     // nodes that emit the changes of the table in a stream-table join
 }
@@ -42,7 +42,7 @@ func (f *flows) findPassing(nodes []*Node) {
 	}
 }
 
-// affected returns nodes, and every node in all whose results may depend on them through records, topics or stores.
+// affected returns the given nodes, and those whose results may depend on them through records, topics or stores.
 func (f flows) affected(nodes, all []*Node) []*Node {
 	found := slices.Clone(nodes)
 	for i := 0; i < len(found); i++ {
@@ -55,8 +55,8 @@ func (f flows) affected(nodes, all []*Node) []*Node {
 	return found
 }
 
-// feeds reports whether a chain of topics leads from one sub-topology to another, or both are the same. from and to are
-// the representatives that root returns.
+// feeds reports whether a chain of topics leads from one sub-topology to another, or both are the same. The function
+// root maps each node to a node that represents its sub-topology, and the arguments from and to are such nodes.
 func (f flows) feeds(from, to *Node, nodes []*Node, root func(*Node) *Node) bool {
 	reached := []*Node{from}
 	for i := 0; i < len(reached); i++ {
@@ -82,8 +82,8 @@ func (f flows) before(n *Node) []*Node {
 	return n.Parents
 }
 
-// ordered returns ends and all nodes upstream of them, in topological order. A cycle is broken at the edge that returns
-// to the node by which the search entered it.
+// ordered returns the given nodes and all nodes upstream of them, in topological order. It searches upstream, and
+// breaks a cycle by ignoring the edge that would take it back to a visited node.
 func (f flows) ordered(ends ...*Node) (order []*Node) {
 	seen := map[*Node]bool{}
 	var visit func(nodes []*Node)
@@ -114,7 +114,7 @@ type Lag struct {
 // Lags returns the lag of each node, upstream nodes first.
 func (p *Plan) Lags() []Lag {
 	nodes := p.nodes()
-	slices.SortFunc(nodes, func(a, b *Node) int { return cmp.Compare(b.ID, a.ID) }) // enter a cycle from its results
+	slices.SortFunc(nodes, func(a, b *Node) int { return cmp.Compare(b.ID, a.ID) }) // enter a cycle at its downstream end
 	f, after := newFlows(nodes), map[*Node]int64{}
 	lags := make([]Lag, 0, len(nodes))
 	for _, n := range f.ordered(nodes...) {

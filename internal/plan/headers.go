@@ -11,8 +11,8 @@ import (
 // Headers is declared in package topic, where programs can look it up.
 type Headers = topic.Headers
 
-// OwnHeaders copies the headers of r into their own memory if kept is true. Fetched headers share memory with many
-// other records, which keeping them would retain.
+// OwnHeaders copies the headers of r if kept is true. Fetched headers share memory with many other records, so keeping
+// them without a copy would pin all that memory.
 func OwnHeaders(r *Raw, kept bool) {
 	if kept && len(r.Headers) > 0 {
 		r.Headers = CloneHeaders(r.Headers)

@@ -17,6 +17,6 @@ type Java struct {
 	Advance int64
 }
 
-// Emitted returns the name under which an aggregation commits the time up to which it has emitted closed windows. The
+// Emitted returns the name of a time that an aggregation commits: closed windows up to that time have been emitted. The
 // name contains a space, so it cannot collide with the name of an operator.
 func Emitted(store string) string { return store + " emitted" }

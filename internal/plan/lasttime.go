@@ -7,9 +7,8 @@ import (
 	"math"
 )
 
-// LastTime is the latest time that a record may have, in ms since the Unix epoch. The sizes,
-// gaps, grace periods and retentions of windows and joins can be added to it without an
-// overflow: each is a time.Duration, less than 1<<44 ms.
+// LastTime is the latest time that a record may have, in ms since the Unix epoch. Adding the size, gap, grace period
+// and retention of a window or join to it cannot overflow: each is a time.Duration, so less than 1<<44 ms.
 const LastTime int64 = math.MaxInt64 - 1<<50
 
 // CheckTime returns an error if a record's timestamp is negative or later than LastTime.

@@ -49,10 +49,10 @@ type Retries interface {
 	Waiting(records int)
 	// Postponed counts and logs a failure of the current record, which is retried after wait.
 	Postponed(cause error, wait time.Duration)
-	// EnterAnew is called before a record is retried, and leave afterwards. In between, results are ordered by their
-	// own timestamps.
+	// EnterAnew is called before a record is retried, and the function leave afterwards. In between, results are
+	// ordered by their own timestamps.
 	EnterAnew() (leave func())
-	// Overdue reports whether the task should return to its owner before it retries another record.
+	// Overdue reports whether the operator should stop retrying for now, and let the task return to its caller.
 	Overdue() bool
 	// MaxRow returns the maximum size in bytes of a value in the changelog of a store, assuming short keys.
 	MaxRow(store string) int

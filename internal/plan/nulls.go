@@ -46,9 +46,9 @@ func (g *Graph) NullValueError(source *Node) error {
 		"and handle or filter tombstones in the operators, or skip such records with OnError on the source", user.Op, user.Place())
 }
 
-// nullUser returns a node downstream of source that could use a record with a null, or nil. It ignores routers, the
-// operators in keep, and every path with a node for which settles returns true. The user argument of settles is the
-// first earlier node on the path that could use the record, or nil.
+// nullUser returns a user of nulls: a node downstream of source that could use a record with a null. It returns nil if
+// there is none. The operators in the lists routers and keep are not users. The search abandons a path when the
+// function settles returns true. That function receives each node, and the first user before it on the path, or nil.
 func (g *Graph) nullUser(source *Node, keep []string, settles func(n, user *Node) bool) *Node {
 	if source.Internal { // the source upstream of the repartition topic has already decided
 		return nil

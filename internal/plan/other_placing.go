@@ -4,20 +4,20 @@ package plan
 
 import "slices"
 
-// An OtherPlacing is an alternative partitioning of the windowed keys in some repartition topics, which an earlier
-// version of the program or of the library may have used. It hashes the window where the plan does not, or the other
-// way round.
+// An OtherPlacing is a way in which an earlier version of the program or of the library may have partitioned the
+// windowed keys in some repartition topics. If the plan includes the window in a key's hash, the OtherPlacing leaves it
+// out, and vice versa.
 type OtherPlacing struct {
 	Sub      *Sub
-	Suffixes map[string]int // the sinks' KeySuffix in the alternative, by topic
+	Suffixes map[string]int // by topic, the [Node.KeySuffix] that its sinks had
 	Stores   []MovedStore   // the stores that only these topics fill
-	Misses   bool           // in the alternative, records miss their join partners from other topics
+	Misses   bool           // records did not reach the partition of their join partners from other topics
 }
 
 // A MovedStore is a store whose rows are in different partitions under an [OtherPlacing].
 type MovedStore struct {
 	*Store
-	Planned, Other int  // bytes at the end of a key that are not hashed
+	Planned, Other int  // unhashed bytes at the end of a key, in the plan and in the OtherPlacing
 	Exact          bool // see [Home]
 }
 
@@ -64,8 +64,8 @@ func (s *Sub) otherPlacing(group keyGroup) OtherPlacing {
 	return other
 }
 
-// filledBy reports whether only records of g reach the first operator that uses a store. Later operators may be joins
-// that only read it.
+// filledBy reports whether the first operator that uses st receives only records of g. It ignores later operators,
+// which may be joins that only read the store.
 func (s *Sub) filledBy(st *Store, g keyGroup) bool {
 	first := slices.IndexFunc(s.Nodes, func(n *Node) bool { return slices.Contains(n.Stores, st) })
 	if first < 0 {

@@ -16,7 +16,7 @@ type Pattern struct {
 	Matches func(topic string) bool
 }
 
-// dirName returns a name for the pattern that can replace a topic name in task names and directories. It contains a
+// dirName returns a name for the pattern, which task names and directories use in place of a topic name. It contains a
 // tilde, so it cannot collide with a topic.
 func (p *Pattern) dirName() string {
 	plain := strings.Map(func(r rune) rune {

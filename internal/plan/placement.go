@@ -13,14 +13,14 @@ import (
 // A keyGroup is a set of sources whose records are combined by key, and must therefore be co-partitioned.
 type keyGroup []*Node
 
-// keyGroups returns the key groups of s. It ignores custom processors and retry stores, because keys may have changed
-// upstream of them.
+// keyGroups returns the key groups of s. It ignores the stores of custom processors and of delayed retries, because
+// keys may have changed upstream of those stores.
 func (s *Sub) keyGroups() []keyGroup {
 	return s.groupsAt(func(n *Node, _ *Store) bool { return !n.OwnState })
 }
 
-// groupsAt groups the sources whose records reach a common store. It considers only the operators for which counts
-// returns true.
+// groupsAt groups the sources whose records reach a common store. It considers only the uses of a store for which the
+// function counts returns true.
 func (s *Sub) groupsAt(counts func(*Node, *Store) bool) (groups []keyGroup) {
 	for _, st := range s.Stores {
 		met := map[*Node]bool{}
@@ -45,7 +45,7 @@ func (s *Sub) groupsAt(counts func(*Node, *Store) bool) (groups []keyGroup) {
 	return groups
 }
 
-// hashed returns how many bytes of a key's window all topics of g can include in the partitioning hash.
+// hashed returns how many window bytes, at the end of a key, all topics of g can include in the partitioning hash.
 func (g keyGroup) hashed() int {
 	least := math.MaxInt
 	for _, n := range g {
@@ -80,8 +80,8 @@ func (s *Sub) Home(st *Store) Home {
 	return home
 }
 
-// placeWindows makes sure that equal windowed keys of a key group go to the same partition. A repartition topic hashes
-// the window with the key, unless another topic of its group does not.
+// placeWindows makes sure that equal windowed keys of a key group go to the same partition. A repartition topic is
+// partitioned by key and window, unless another topic of its group is partitioned by the key alone.
 func (g *Graph) placeWindows(p *Plan) {
 	writers := sinksByTopic(g.Nodes)
 	for _, s := range p.Subs {
@@ -122,13 +122,13 @@ func (n *Node) placeFor(source *Node, group keyGroup) {
 // partitions, equal keys then end up in different partitions. A topic with a custom partitioner never conflicts.
 type KeyConflict struct{ Source, Other *Node }
 
-// KeyConflicts returns a conflict for each key encoding in a group after the first. Other reads a repartition topic
-// only if Source does too.
+// KeyConflicts pairs the first key encoding of each key group with every other encoding in the group. A conflict's
+// Other reads a repartition topic only if its Source does too.
 func (p *Plan) KeyConflicts() (all []KeyConflict) {
 	for _, s := range p.Subs {
 		for _, group := range s.keyGroups() {
 			if len(group) == 1 {
-				continue // avoid calling its serde
+				continue // avoid calling the source's serde
 			}
 			var encodings []*Node // the first source with each encoding
 			for _, internal := range []bool{false, true} {

@@ -8,15 +8,15 @@ package plan
 type Portions struct {
 	// Rest resumes the work on the due rows. It is also called after a restart.
 	Rest func() error
-	// Crowded is set by an operator that must handle due rows before the record that makes them due. It returns the
-	// time at which about the given number of rows may be due, or math.MaxInt64. From that time on, the task calls Rest
-	// before it passes the record to any operator. Without Crowded, the operator processes the record completely, and
-	// can stop only in the due rows that follow it.
+	// Crowded returns the time at which about the given number of rows may be due, or math.MaxInt64. Once a record
+	// reaches that time, the task calls Rest before it passes the record to any operator. An operator sets Crowded if
+	// it must handle due rows before the record that makes them due. Without Crowded, the operator processes the record
+	// first, and can stop only between the due rows that follow.
 	Crowded func(rows int) int64
 	// Clock is the clock to which Crowded refers. Nil: stream time.
 	Clock *Clock
-	// Expires is true if the due rows are expired rows of a table. The operator runs before its sibling that writes
-	// them, and join lookups skip expired rows, so neither can observe when the rows are deleted.
+	// Expires is true if the due rows are expired rows of a table. No other operator can observe when they are deleted:
+	// expiry runs before the operator that writes the table, and joins skip expired rows.
 	Expires bool
 
 	// Stopped is true while a call of Rest is pending. An operator that has finished the work on its own may reset it.

@@ -18,9 +18,9 @@ type Precedence struct {
 	// Rank breaks ties between equal times, lowest first. Tables have rank 0 and streams at least 1. A stream ranks
 	// higher than the sources of the tables that it is joined with.
 	Rank int
-	// First is true if the topic is read to its end before any other. This applies to a topic that only fills tables
-	// and declares no event time, if the stream that is joined with it takes its time from a field. The times of the
-	// two cannot be compared.
+	// First is true if the topic is read to its end before any other. That is done if the times of a table and of the
+	// stream that joins it cannot be compared: the topic only fills tables and declares no event time, while the stream
+	// takes its time from a field.
 	First bool
 }
 
@@ -36,7 +36,7 @@ func (s *Sub) PrecedenceOf(topic string) Precedence {
 	return p
 }
 
-// A lookupSides holds the origins of the sources that reach only one side of a stream-table join.
+// A lookupSides lists the origins (topics or patterns) whose records reach only one side of a stream-table join.
 type lookupSides struct{ table, stream []string }
 
 // precedences returns the precedence of each origin.
@@ -71,7 +71,7 @@ func (g *Graph) precedences(f flows) map[string]Precedence {
 	return all
 }
 
-// raise ranks the stream's sources after the table's sources, and clears their First.
+// raise gives the stream's origins a higher Rank than the table's origins, and clears First for the stream's origins.
 func (s lookupSides) raise(all map[string]Precedence) {
 	least := 0
 	for _, origin := range s.table {

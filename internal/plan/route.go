@@ -7,11 +7,11 @@ import "fmt"
 // A Route is the path of a stream through a repartition topic. Operators that repartition one stream under the same
 // name share the route, so each record is written and read once.
 //
-// Routes with different names are never merged. The topic would be named after one of the operators, so removing or
-// reordering them would leave unread records behind.
+// Routes with different names are never merged. A merged topic would be named after one of its operators, so removing
+// or reordering operators could rename the topic and leave unread records behind.
 type Route struct {
 	From          *Node  // the node whose results are written to the topic
-	By            any    // the identity of From's function, if GroupBy has added From
+	By            any    // identifies the key function, if From is the operator of a GroupBy
 	Keys, Values  string // names of the encodings
 	Partitions    int32  // as Node.Partitions
 	DropsNullKeys bool   // no downstream operator accepts null keys

@@ -19,7 +19,7 @@ func (n *Node) SchemaHeaders(r *Raw) (key, value []byte) {
 	return key, value
 }
 
-// WrittenKey returns the key of a record of the source n as the application would write it.
+// WrittenKey returns the key of r, a record of the source n, re-encoded as the application would write it.
 func (n *Node) WrittenKey(r *Raw) []byte {
 	if n.KeySchema == nil {
 		return n.OwnKey(r.Key)

@@ -8,9 +8,10 @@ import (
 	"slices"
 )
 
-// Inputs of a task normally wait for each other, to be merged in event-time order. But if an input waited for an
-// ordered repartition topic that it feeds itself, every record would need a round trip through the broker. So each
-// input has a stage. It waits for inputs of the same or a higher stage, and runs ahead of inputs of a lower stage:
+// The inputs of a task normally wait for each other, so that they can be merged in event-time order. But an input may
+// feed a loop: a path of repartition topics that leads back to its own sub-topology. If the input waited for that loop,
+// every record would need a round trip through the broker. So each input has a stage. It waits for inputs of the same
+// or a higher stage, and runs ahead of inputs of a lower stage. For example, with the stages in parentheses:
 //
 //	drivers (2) --> subscriptions (1) --> responses (0) --> result <-- trips (0)
 //	   |            cities (1) --------------^    |
@@ -20,7 +21,7 @@ import (
 // table's rows are kept. Records that would reach an operator before the records they must be combined with take a
 // [Detour].
 
-// stages maps each origin to its stage. Origins of stage 0 are omitted.
+// stages maps each origin (the topic or pattern of a source) to its stage. Origins of stage 0 are omitted.
 type stages map[string]int
 
 // StageOf returns the stage of one of the topics that s reads.
@@ -57,9 +58,10 @@ func (s *Sub) StreamTimeStages() (all []int) {
 	return slices.Compact(all)
 }
 
-// MovesStreamTime reports whether the records of a topic advance a stream time of their task. They do not if the topic
-// is read first, if no operator of the topic's stage uses stream time, or if it is an unordered repartition topic that
-// reaches no such operator.
+// MovesStreamTime reports whether the records of a topic advance a stream time of their task. They do not if:
+//   - the topic has [Precedence.First];
+//   - no operator of the topic's stage uses stream time; or
+//   - it is an unordered repartition topic whose records reach no operator that uses stream time.
 func (s *Sub) MovesStreamTime(topic string) bool {
 	if len(s.StreamTimeStages()) == 0 {
 		return !s.PrecedenceOf(topic).First
@@ -75,7 +77,7 @@ func (s *Sub) movesTimeOf(source *Node, nodes []*Node) bool {
 	})
 }
 
-// A constraint requires that stage(ahead) >= stage(of) + by, where ahead and of are origins.
+// A constraint requires that stage(c.ahead) >= stage(c.of) + c.by. The first two fields are origins.
 type constraint struct {
 	ahead, of string
 	by        int
@@ -90,8 +92,8 @@ func constraints(ahead, of []*Node, by int) (all []constraint) {
 	return all
 }
 
-// findStages puts the inputs of each loop at a higher stage than the loop's topic. As far as that allows, it keeps
-// inputs that are combined with each other at the same stage.
+// findStages gives the inputs of each loop a higher stage than the loop's topic. Where it can, it also gives the same
+// stage to inputs that are combined with each other.
 func findStages(p *Plan) stages {
 	var required []constraint
 	for _, h := range p.Hops {
@@ -140,8 +142,8 @@ func preferredConstraints(nodes []*Node) []constraint {
 	return slices.Concat(tablesFirst, meeting, tablesNoFurther)
 }
 
-// raise raises stages until all constraints hold. It returns false if they contradict each other, which shows as a
-// stage greater than most.
+// raise increases stages until all constraints hold. It returns false if a stage exceeds the limit most, which means
+// that the constraints contradict each other.
 func (s stages) raise(all []constraint, most int) bool {
 	for changed := true; changed; {
 		changed = false

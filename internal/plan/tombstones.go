@@ -63,7 +63,7 @@ func (w *tombstoneWalk) visit(p tombstonePath) {
 	case slices.ContainsFunc(n.Stores, func(st *Store) bool { return st.Rows.Format == RetryRows }):
 		p.obstacle = n // the tombstone would overtake records that wait for a retry
 	case p.filter != nil && n.mergesSources():
-		p.obstacle = p.filter // the row may have come from the other source
+		p.obstacle = p.filter // the row to delete may have come from the other source
 	case slices.Contains(keepSome, n.Op):
 		p.filter = n
 	case !slices.Contains(keepAll, n.Op):

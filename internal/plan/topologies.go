@@ -51,7 +51,7 @@ func (g *Graph) checkTopologies() []error {
 	return errs
 }
 
-// claim makes n the owner of key if key has none. It returns the existing owner if that belongs to another topology.
+// claim makes n the owner of key, unless key has an owner. If that owner is in another topology, claim returns it.
 func claim[K comparable](owners map[K]*Node, key K, n *Node) *Node {
 	if owner := owners[key]; owner == nil {
 		owners[key] = n

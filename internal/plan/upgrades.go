@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 )
 
-// checkUpgrades finds stores that hold a struct without the upgrade that is declared for it elsewhere. If the struct
-// has kept its name, the store's format fingerprint is unchanged, and the store would misread old values as new ones.
+// checkUpgrades finds stores whose struct values have a declared upgrade elsewhere in the graph, but not in the store's
+// own serde. Such a store would misread old values as new ones, because its format check sees only the struct's name.
 func (g *Graph) checkUpgrades() (errs []error) {
 	upgraded := map[string]bool{}
 	for _, e := range g.encodings {

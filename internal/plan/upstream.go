@@ -7,7 +7,7 @@ import "slices"
 // Upstream returns n and the nodes whose records reach it within a task, the nearest first.
 func (n *Node) Upstream() []*Node { return n.upstream(func(*Node) bool { return true }) }
 
-// inOrder is Upstream without the paths through a [Node.Shortcut].
+// inOrder is Upstream without the paths through a [Node.Shortcut], which carry no records while topics are ordered.
 func (n *Node) inOrder() []*Node { return n.upstream(func(p *Node) bool { return !p.Shortcut }) }
 
 // inputs returns the sources among the nodes that inOrder returns.

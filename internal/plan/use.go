@@ -66,8 +66,8 @@ func (n *Node) KeysBorrowed() bool {
 	return n.allDownstream(func(u Use) (holds, ends bool) { return u.BorrowsKeys, u.CopiesKeys })
 }
 
-// allDownstream reports whether test holds for all operators downstream of n. It does not search past an operator for
-// which test returns ends.
+// allDownstream reports whether the function test returns holds = true for all operators downstream of n. If it returns
+// ends = true for an operator, the search skips that operator's children.
 func (n *Node) allDownstream(test func(Use) (holds, ends bool)) bool {
 	seen := map[*Node]bool{}
 	var fails func(*Node) bool

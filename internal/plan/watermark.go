@@ -10,17 +10,18 @@ import (
 // MostAheadMs is how far a record may be ahead of its neighbors, or of the wall clock, and still advance event time.
 const MostAheadMs = 5 * 60_000
 
-// An Instant is the position of the current record in the event-time merge of all source partitions.
+// An Instant is the point in event time that a task has reached with its current record. A task merges the records of
+// all source partitions in event-time order.
 type Instant struct {
-	// Time is the highest event time of the source partition that the record comes from. It is NoTime if that is not known.
+	// Time is the highest event time of the source partition that the record comes from, or NoTime if unknown.
 	Time int64
 	// Ahead is true if the source record's timestamp is too far in the future (see [MostAheadMs]), and has therefore
 	// not advanced Time.
 	Ahead bool
-	// First is true if the source record belongs to a table that is read first. Its effects do not advance stream time.
+	// First is true if the source record's topic has [Precedence.First]. Its effects do not advance stream time.
 	First bool
 	// Retimed is true if an operator in this task, or in an upstream task, has set a timestamp of its own. Once set, it
-	// stays set for this stage of the task.
+	// stays set for all records with the same Stage in this task.
 	Retimed bool
 	// Stage is the stage of the record's input; see [Sub.StageOf].
 	Stage int
@@ -30,8 +31,8 @@ type Instant struct {
 // With the zero value, the watermark is the highest timestamp of the operator's records, ignoring those that are too
 // far in the future.
 type TimeRule struct {
-	// Bounded is true if no record arrives more than LagMs after its timestamp, unless it was already late in its
-	// source partition. The watermark then stays at least LagMs behind the instant.
+	// Bounded is true if a record's timestamp trails the instant by at most LagMs, unless the record was already late
+	// in its source partition. The watermark then stays at least LagMs behind the instant.
 	Bounded bool
 	LagMs   int64
 	// Follows is true if the watermark is exactly LagMs behind the instant, so that results are emitted at the instant
@@ -61,7 +62,7 @@ func (w *Watermark) With(timestamp int64) int64 {
 	return w.Limit(timestamp)
 }
 
-// Limit caps at to the highest watermark that the current record allows.
+// Limit caps the given time at the highest watermark that the current record allows.
 func (w *Watermark) Limit(at int64) int64 {
 	if w.At.Time == NoTime || (!w.Bounded || w.Lapsed()) && !w.At.Ahead {
 		return at
@@ -69,8 +70,7 @@ func (w *Watermark) Limit(at int64) int64 {
 	return min(at, max(w.At.Time-w.LagMs, 0))
 }
 
-// After returns the time ms milliseconds after at. The result is never negative, and is math.MaxInt64 (never) if at is
-// later than LastTime.
+// After returns at + ms, but never a negative time. It returns math.MaxInt64 (never) for a time later than LastTime.
 func After(at, ms int64) int64 {
 	if at > LastTime {
 		return math.MaxInt64
@@ -120,9 +120,9 @@ func (o *ordering) pathTo(n *Node, f flows, paths map[*Node]path) path {
 	return p
 }
 
-// findTimeRules computes the rules of all operators. An operator whose results wait for event time gets Follows if it
-// is downstream of a hop or of another waiting operator, or if a downstream operator relies on its delay. An operator
-// whose rows expire gets Follows only in the last case.
+// findTimeRules computes the rules of all operators. An operator that delays its results or expires rows gets Follows
+// if a downstream watermark relies on its timing. One that delays its results also gets Follows if a [Hop] or another
+// delaying operator is upstream.
 func (o *ordering) findTimeRules(p *Plan, f flows) {
 	paths, nodes := map[*Node]path{}, p.nodes()
 	o.rules, o.timers = map[*Node]TimeRule{}, map[*Sub][]*Node{}
@@ -163,7 +163,7 @@ func (o *ordering) findTimeRules(p *Plan, f flows) {
 	}
 }
 
-// origins returns the sources whose records reach n, replacing each hop by the sources that feed it.
+// origins returns the sources whose records reach n. In place of a [Hop], it lists the sources that feed the Hop.
 func (o *ordering) origins(n *Node) (all []*Node) {
 	for next := n.inputs(); len(next) > 0; next = next[1:] {
 		if h := o.hops[next[0].Topic]; h != nil {
