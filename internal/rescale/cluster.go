@@ -54,8 +54,8 @@ func (c *cluster) close() {
 	c.raw.Close()
 }
 
-// await polls the metadata of the named topics until done returns true. It then reconnects, to drop the clients' cached
-// metadata.
+// await polls the metadata of the named topics until the function done returns true. It then reconnects, to drop the
+// clients' cached metadata.
 func (c *cluster) await(ctx context.Context, names []string, done func(found map[string]kafkaio.Topic) bool) error {
 	for {
 		found, err := c.kafka.Topics(ctx, names...)

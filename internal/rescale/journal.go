@@ -53,7 +53,7 @@ const (
 	Changelog   Role = "changelog"
 )
 
-// A move describes a topic that the rescale rewrites, and the progress of that.
+// A move describes a topic that the rescale rewrites, and how far the rewrite has got.
 type move struct {
 	Topic      string      `json:"topic"`
 	Role       Role        `json:"role"`
@@ -70,7 +70,7 @@ type copyResult struct {
 	Of     []int64 `json:"of"` // the end offsets of the topic that was copied
 	Counts []int64 `json:"counts"`
 	Read   []int64 `json:"read,omitempty"` // for an input: the number of already processed records at the front
-	Cut    []int64 `json:"cut,omitempty"`  // for a backlog: where its input resumes; nil if the input is rewritten
+	Cut    []int64 `json:"cut,omitempty"`  // for a backlog: its input's next offsets; nil if the input is rewritten
 }
 
 func (c *copyResult) records() (n int64) {
@@ -142,8 +142,8 @@ func (j *job) save(ctx context.Context) error {
 	return layout.Save(ctx, j.kafka, plan.RescaleTopic(j.app), j.journal)
 }
 
-// saveNowAndThen saves the journal at most once a second. Saving it after every topic would be slow, because its size
-// grows with the number of topics too.
+// saveNowAndThen saves the journal at most once a second. The journal grows with the number of topics, so saving it
+// after every topic would take quadratic time.
 func (j *job) saveNowAndThen(ctx context.Context) error {
 	if time.Since(j.saved) < time.Second {
 		return nil
@@ -152,7 +152,7 @@ func (j *job) saveNowAndThen(ctx context.Context) error {
 	return j.save(ctx)
 }
 
-// cleanUp deletes the copies, and the journal last.
+// cleanUp deletes the copies, and then the journal.
 func (j *job) cleanUp(ctx context.Context) error {
 	var copies []string
 	for _, m := range j.Moves {

@@ -100,7 +100,7 @@ func (j *journal) rewrites(input string) bool {
 
 func (j *job) planStore(s layout.Store) error {
 	responsesMove := s.Rows.Foreign != nil && j.changes(s.Rows.Foreign.Answers)
-	offsetsChange := slices.ContainsFunc(j.Layout.Group(s.Place.Like), j.rewrites) // rows and headers contain input offsets
+	offsetsChange := slices.ContainsFunc(j.Layout.Group(s.Place.Like), j.rewrites) // a rewritten input gets new offsets, and the store's rows contain old ones
 	if !j.changes(s.Place.Like) && !responsesMove && !offsetsChange && j.Before[s.Changelog].Partitions == j.After[s.Changelog] {
 		return nil
 	}
@@ -118,8 +118,8 @@ func (j *job) planStore(s layout.Store) error {
 	return nil
 }
 
-// checkPreconditions detects problems that would stop the rescale once it can't be canceled, or would harm other
-// consumers.
+// checkPreconditions detects, while the rescale can still be canceled, the problems that would stop it later or would
+// harm other consumers.
 func (j *job) checkPreconditions(ctx context.Context) error {
 	if err := j.drop(ctx, plan.RescaleTopic(j.app)+".none"); err != nil {
 		return fmt.Errorf("a rescale must be able to delete topics: %w", err)

@@ -28,7 +28,7 @@ func (j *journal) router(source string, to writer) router {
 		home = j.partitionerFor(responses)
 	}
 	return func(from int32, r *plan.Raw) error {
-		if home != nil { // order | partition of the left row | its key
+		if home != nil { // a foreign-key join's subscription: instruction, 1 byte | partition of the left row | its key
 			if len(r.Value) < 5 {
 				return permanentf("record %s-%d@%d is not a subscription of a join", source, from, r.Offset)
 			}
@@ -121,7 +121,7 @@ func (h *byTime) Pop() any {
 	return last
 }
 
-// isPrefix reports whether whole begins with the records of part.
+// isPrefix reports whether the records of the reader part are the first records of the reader whole.
 func isPrefix(ctx context.Context, part, whole kafkaio.Reader) (bool, error) {
 	for a, b := (&cursor{Reader: part}), (&cursor{Reader: whole}); ; a.rest, b.rest = a.rest[1:], b.rest[1:] {
 		if more, err := a.more(ctx); !more {

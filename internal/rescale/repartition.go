@@ -33,9 +33,9 @@ func mergeRepartition(ctx context.Context, readers []kafkaio.Reader, was oldTopi
 	return merge(ctx, sorted, route)
 }
 
-// An orderedReader reads the unprocessed records of a partition one by one, sorted by their [order.Key]. Records
-// without an order stamp come first, so it streams an unordered topic. From the first stamp on, it buffers the rest of
-// the partition.
+// An orderedReader reads the unprocessed records of a partition one by one, sorted by their [order.Key], which is in a
+// header. Records without that header sort first, so they are passed on at once. At the first record that has the
+// header, the reader buffers the rest of the partition.
 type orderedReader struct {
 	log    kafkaio.Reader // nil once it is exhausted
 	buffer *order.Buffer

@@ -4,13 +4,13 @@
 // in the input.
 //
 // Kafka can neither rename a topic nor remove partitions from it. So each topic is first copied, with every record in
-// the new partition of its key. Up to this point nothing has changed, and a failed check leaves the application as it
-// was. Then the inputs get their new partitions, and the other topics are deleted, recreated and filled from their
-// copies. docs/reference/rescale.md describes the formats.
+// the new partition of its key. Copying changes nothing, so a failed check leaves the application as it was. Then the
+// input topics get their new partitions, and the other topics are deleted, recreated and filled from their copies.
+// docs/reference/rescale.md describes the formats.
 //
-// The journal is a topic that records the progress, so that an interrupted rescale can be resumed. The layout is the
-// description of its topics and stores that an application publishes. A backlog is a topic with the unread records of
-// an input, moved to the new partitions of their keys.
+// The journal is a topic that records the progress, so that an interrupted rescale can be resumed. The layout is a
+// document in which an application describes its topics and stores. A backlog is a topic with the unread records of an
+// input, moved to the new partitions of their keys.
 //
 //	survey.go, moves.go           inspect the application, and plan the work
 //	stage.go, switch.go           copy the topics, and then replace them

@@ -61,8 +61,8 @@ func (m *move) retainingTopic(name string) kafkaio.NewTopic {
 	return t
 }
 
-// replacement returns the definition of the topic that replaces the old one. An input gets its own configs only after
-// it is filled, because they may reject or overwrite old timestamps.
+// replacement returns the definition of the topic that replaces the old one. An input topic gets its original configs
+// only after it is filled, because those configs may make the broker reject or overwrite old timestamps.
 func (m *move) replacement() kafkaio.NewTopic {
 	if m.Role == Input || m.Role == Backlog {
 		return m.retainingTopic(m.Topic)

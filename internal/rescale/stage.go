@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// stage copies all topics except the backlogs, whose inputs must grow first. If the application has not changed
-// meanwhile, it then sets Switching.
+// stage copies all topics except the backlogs (the inputs' unread records), which must wait for the new partitions. If
+// the application has not changed meanwhile, stage then sets j.Switching: the rescale can't be canceled any more.
 func (j *job) stage(ctx context.Context) error {
 	if j.Switching {
 		return nil
@@ -145,8 +145,8 @@ func (j *job) distributeRows(ctx context.Context, l log, to writer) error {
 	return rows.finish()
 }
 
-// distributeProcessed moves the already processed records of an input, starting with the records from before it last
-// got more partitions.
+// distributeProcessed moves the records of an input that the application has already processed. If the input has gained
+// partitions before, the records from before that change go first.
 func (j *job) distributeProcessed(ctx context.Context, l log, route router) error {
 	next := j.Before[l.name].Next
 	grown := make([]int64, len(next))

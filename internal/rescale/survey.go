@@ -62,7 +62,8 @@ func (j *journal) inputs() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(j.Layout.Sources)), func(name string) bool { return j.Layout.Sources[name].Internal })
 }
 
-// findLayout reads the layout. For an application without internal topics, it derives one from the committed offsets.
+// findLayout reads the layout, in which the application describes its topics and stores. An application without
+// internal topics has written none, so findLayout derives its layout from the committed offsets.
 func (j *job) findLayout(ctx context.Context) (l *layout.Layout, err error) {
 	if err := j.document(ctx, plan.LayoutTopic(j.app), &l); err != nil {
 		return nil, err

@@ -49,7 +49,8 @@ func (j *job) growInputs(ctx context.Context) error {
 	return nil
 }
 
-// copyRest copies the backlogs, and recopies inputs that got more records while the rescale was interrupted.
+// copyRest copies the backlogs, which are the inputs' unread records. It also copies an input again if the input got
+// more records while the rescale was interrupted.
 func (j *job) copyRest(ctx context.Context) error {
 	logs, err := j.logs(ctx, j.inputs()...)
 	if err != nil {
@@ -61,8 +62,8 @@ func (j *job) copyRest(ctx context.Context) error {
 	}))
 }
 
-// isOld reports whether a copied topic is still the original, and not its replacement. Without topic ids, a topic that
-// may have been deleted counts as the original only if it is unchanged.
+// isOld reports whether a copied topic is still the original, and not its replacement. If the cluster has no topic ids
+// and the topic's deletion has begun, it counts as the original only if its end offsets are unchanged.
 func (j *job) isOld(m *move, l log) bool {
 	return l.id == j.Before[m.Topic].ID && (l.id != [16]byte{} || !m.Deleting || slices.Equal(l.ends, m.Copy.Of))
 }
@@ -157,7 +158,7 @@ func (j *job) fill(ctx context.Context) error {
 	return j.save(ctx)
 }
 
-// commitOffsets commits the offsets at which the new tasks start, with their times as metadata.
+// commitOffsets commits the offsets at which the new tasks start, with the tasks' event times as metadata.
 func (j *job) commitOffsets(ctx context.Context) error {
 	if err := j.step(ctx, "committing the offsets"); err != nil {
 		return err

@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// times holds the committed times of a sub-topology's tasks, before and after the rescale. Let g be the greatest common
-// divisor of the old and new partition counts. A key's partition keeps its remainder modulo g. So a new task inherits
-// keys only from the old tasks with the same remainder: from exactly one, if the count is multiplied.
+// times holds the event times that the old tasks of a sub-topology have committed, and those that the new tasks
+// inherit. Let g be the greatest common divisor of the old and new partition counts. A key's old and new partition have
+// the same remainder modulo g, so a new task inherits only from the old tasks with its own remainder.
 type times struct {
 	old       []task.RescaledTimes // by partition
 	inherited []task.RescaledTimes // for the new tasks, by remainder
