@@ -50,8 +50,8 @@ func (c *Cogrouped[K, A]) And[V any](g *Grouped[K, V], add func(A, V) A) *Cogrou
 	return &Cogrouped[K, A]{ends: append(slices.Clip(c.ends), partsOf[K](*g.end(), add)), options: c.options}
 }
 
-// partsOf turns the values of a stream into parts. A task reuses one closure for all its parts, because an aggregation
-// calls it before the next record arrives.
+// partsOf turns the values of a stream into parts. A task reuses one closure for all its parts. That is safe because
+// the aggregation calls the closure before the next record arrives.
 func partsOf[K, V, A any](s flow.Stream, add func(A, V) A) flow.Stream {
 	isNull := flow.NullValue[V](s)
 	if copyValue := deepcopy.Parts[V, A](nil); copyValue != nil { // the aggregation cannot copy a value that is hidden in a part

@@ -43,8 +43,8 @@ func (w *CountWindowed[K, V]) Emit(mode window.EmitMode) *CountWindowed[K, V] {
 	return &next
 }
 
-// Count counts the records of each window, in a store of that name. A window that has timed out has fewer than its
-// size.
+// Count counts the records of each window, in a store of that name. The count is less than the window's size if the
+// window has timed out.
 func (w *CountWindowed[K, V]) Count(name string, options ...ktable.OptionFor[int64]) *ktable.KTable[window.CountKey[K], int64] {
 	return (*ktable.KTable[window.CountKey[K], int64])(table.AggregateCount[K, int64](w.stream, "count", name, w.spec, counting, panes(agg.Count[V]()), table.GatherWith(w.emit, options)))
 }
@@ -60,16 +60,17 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 		}
 		return result
 	}
-	// With panes of one record, a function that is not associative works too, and programs may rely on that.
+	// A pane is the run of records that overlapping windows share. If it is a single record, a function that is not
+	// associative works too, and programs may rely on that. Nesting merges would break such a function.
 	merge := table.Merging[V]{Join: join, Nests: w.spec.Pane() > 1}
 	return (*ktable.KTable[window.CountKey[K], V])(table.AggregateCount[K, V](w.stream, "reduce", name, w.spec, reduce(f), merge, table.GatherWith(w.emit, options).DefaultValues(w.stream.Values)))
 }
 
 // Aggregate aggregates the values of each window with an aggregator of package agg, in a store of that name.
 //
-// If windows overlap and the aggregator can merge, each record updates one aggregate, and each result merges a few:
-// about 20 if a record is in 1,000 windows. Otherwise each record updates the aggregates of all windows that contain
-// it.
+// If windows overlap and the aggregator can merge, each record updates one partial aggregate, and a result is merged
+// from a few of those: about 20 if a record is in 1,000 windows. Otherwise each record updates the aggregates of all
+// windows that contain it.
 func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.OptionFor[A]) *ktable.KTable[window.CountKey[K], A] {
 	var join table.Merging[A]
 	if m, ok := a.(agg.WithMerge[V, A]); ok {
@@ -84,8 +85,7 @@ func (w *CountWindowed[K, V]) Fold[A any](name string, f func(opt.V[A], V) opt.V
 	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, fold(f), table.Merging[A]{}, table.GatherWith(w.emit, options)))
 }
 
-// panes merges the aggregates of a window's panes, one or more, into a new one that shares no memory
-// with them.
+// panes returns the function that merges the partial aggregates of a window. Its result shares no memory with them.
 func panes[V, A any](a agg.WithMerge[V, A]) table.Merging[A] {
 	return table.Merging[A]{Nests: true, Join: func(pieces []A) A {
 		result := a.Own(pieces[0])

@@ -17,18 +17,18 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// DropDuplicates drops and counts duplicates. A record is a duplicate if another with the same key and id passed less
-// than within before the record's timestamp, or after it. The time at which a record passes is the highest timestamp
-// that the operator has seen in its partition. A duplicate does not extend the period.
+// DropDuplicates drops and counts duplicates. When a record passes, the operator remembers its key and id, with the
+// highest timestamp that it has seen in its partition. Another record with that key and id is a duplicate unless its
+// timestamp is later than the remembered one by at least the duration within. A duplicate does not extend the period.
 //
 //	charges.DropDuplicates("seen", 24*time.Hour, func(_ string, c Charge) string { return c.ID })
 //
 // The ids are kept in a store of that name, encoded by [serde.ForKey]. Records with a null key or id always pass. If
 // the key was changed upstream, the records go through a repartition topic of that name.
 //
-// A record may be up to within behind the highest timestamp. For an older record the operator may have forgotten the
-// id. The operator's error policy then handles the record, and by default stops the application: see [KStream.OnError]
-// and [PassLate].
+// A record's timestamp may trail the highest timestamp by the same duration. For an older record the operator may have
+// forgotten the id. The operator's error policy then handles the record, and by default stops the application: see
+// [KStream.OnError] and [PassLate].
 func (s *KStream[K, V]) DropDuplicates[ID any](name string, within time.Duration, id func(K, V) ID, options ...DuplicatesOption) *KStream[K, V] {
 	what := fmt.Sprintf("DropDuplicates %q", name)
 	needFunction(s.end().T, what, id != nil)
@@ -86,8 +86,8 @@ func throttle(s *flow.Stream, name string, records int, per time.Duration) *flow
 	}, func(b []byte, _ flow.Record) ([]byte, error) { return b, nil }))
 }
 
-// dropByMarks adds an operator that drops records according to the marks in a store. extend turns a record's encoded
-// key into the key of its mark. If extend returns nil, the record passes.
+// dropByMarks adds an operator that drops records according to marks: store entries for the records that have passed.
+// The function extend turns a record's encoded key into the key of its mark. If it returns nil, the record passes.
 func dropByMarks(in flow.Stream, what, op, reason string, store *plan.Store, keys serdecore.Untyped,
 	test func(plan.Env, *plan.Node) dedup.Test, extend func([]byte, flow.Record) ([]byte, error),
 ) flow.Stream {

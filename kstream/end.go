@@ -36,12 +36,12 @@ func OnError(p processor.Policy) EndOption {
 	}
 }
 
-// PartitionBy sets a custom partitioner for [KStream.To]. f returns the partition of a record, of the topic's n, or a
-// negative number for the default. The error policy handles a partition that does not exist.
-// Default: Kafka's default partitioner.
+// PartitionBy sets a custom partitioner for [KStream.To]. f returns the partition of a record, from 0 to n-1, or a
+// negative number for the default. The error policy handles a partition that does not exist. Default: Kafka's default
+// partitioner.
 //
-// n is the number of partitions when the application started. The topic must exist by then, and partitions that are
-// added later count from the next start.
+// n is the topic's number of partitions when the application started, so the topic must exist at the start. Partitions
+// that are added later are used after the next start.
 func PartitionBy[K, V any](f func(key K, value V, n int32) int32) EndOptionFor[K, V] {
 	return func(o *endOptions) {
 		if o.given, o.partition = f, nil; f != nil {
@@ -73,7 +73,7 @@ func (s *KStream[K, V]) To(out topic.Topic[K, V], options ...EndOptionFor[K, V])
 	to(s.end(), topicdef.Erase(out), gatherEnd(options))
 }
 
-// ToChosen writes each record to the topic whose name choose returns, with the stream's serdes: see [KStream.Keys] and
+// ToChosen writes each record to the topic that its function names, with the stream's serdes: see [KStream.Keys] and
 // [KStream.Values]. A topic must exist when its first record arrives. The error policy handles an invalid topic name.
 func (s *KStream[K, V]) ToChosen(choose func(processor.Record[K, V]) string, options ...EndOption) {
 	toChosen(s.end(), func(r flow.Record) string { return choose(flow.Typed[K, V](r)) }, gatherEnd(options))

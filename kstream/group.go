@@ -44,8 +44,8 @@ func Named(name string) Option { return streamName(name) }
 //
 //	s.SelectKey(f).Keys(keys).GroupByKey(kstream.Named(name))
 //
-// Calls on one stream with the same name and the same f share the topic. f is the same if it is one declared function
-// without type parameters, or the value of one variable.
+// Calls on one stream with the same name and the same f share the topic. Two calls have the same f if both name the
+// same non-generic function, or both pass the value of the same variable.
 func (s *KStream[K, V]) GroupBy[K2 any](name string, f func(K, V) K2) *Grouped[K2, V] {
 	out := s.end().RepartitionBy(name, flow.FuncID(f), statestore.TypeOf[K2](), func() flow.Stream { return selectKey(*s.end(), f) })
 	return (*Grouped[K2, V])(flow.NewHandle(&out))
@@ -72,8 +72,8 @@ func needKeys(s flow.Stream) {
 	}
 }
 
-// keyless reports whether all keys are null. A NoKey is a real key if its serde says so, or if its serde is found by
-// type.
+// keyless reports whether all keys are null: the key type is topic.NoKey, and the stream has a serde that treats it as
+// null.
 func keyless(s flow.Stream) bool {
 	return s.Keys.Type == serdecore.TypeOf[topic.NoKey]() && s.Keys.IsNull(&topic.NoKey{})
 }

@@ -4,5 +4,5 @@ package kstream
 
 import "github.com/millrace/millrace/internal/dsl/table"
 
-// These instances let programs inline the per-record helpers of the window operators: see ktable/inline.go.
+// Instantiating the window operators here lets programs inline their per-record helpers: see ktable/inline.go.
 var _ = []any{table.AggregateTime[int, int], table.AggregateSession[int, int], table.AggregateCount[int, int]}

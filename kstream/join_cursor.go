@@ -16,9 +16,9 @@ type unmatchedCursor[K, L, R any] struct {
 	store *statestore.KeyValueStore[waitKey[K], waiting[L, R]]
 	left  opt.V[bool] // the cursor's side; none if only one side has unmatched rows
 
-	rows  []waitRow[K, L, R] // all rows of both sides from rows[0] up to from; the side has no earlier row
+	rows  []waitRow[K, L, R] // the cached rows, of both sides, without gaps; the cursor's side has no earlier row
 	from  waitKey[K]         // the key at which reading continues
-	ended bool               // there is no row after rows, and from is unused
+	ended bool               // the cache reaches the end of the store, and the field from is unused
 	buf   []waitRow[K, L, R] // the backing array of rows
 }
 
@@ -27,8 +27,8 @@ type waitRow[K, L, R any] struct {
 	waiting[L, R]
 }
 
-// cursorBatchRows is the number of rows that are read at a time, to amortize opening a scan. They do not count towards
-// the memory budget.
+// cursorBatchRows is the number of rows that are read at a time, to amortize opening a scan. The cached rows do not
+// count towards the store's memory budget.
 const cursorBatchRows = 64
 
 func (l *unmatchedCursor[K, L, R]) takes(left bool) bool { return !l.left.OK || l.left.Value == left }
@@ -62,7 +62,7 @@ func (l *unmatchedCursor[K, L, R]) seek() error {
 // pass drops the first row.
 func (l *unmatchedCursor[K, L, R]) pass() { l.rows[0], l.rows = waitRow[K, L, R]{}, l.rows[1:] }
 
-// secondTime returns the time of the value after the first one, of either side. Without one it is that of the first.
+// secondTime returns the time of the cursor's second value, of either side. If there is only one, it returns its time.
 func (l *unmatchedCursor[K, L, R]) secondTime() (int64, error) {
 	if w := l.rows[0].waiting; len(w.left)+len(w.right) > 1 {
 		return l.rows[0].at, nil
@@ -93,21 +93,21 @@ func (l *unmatchedCursor[K, L, R]) read() error {
 	return nil
 }
 
-// added is called when a row of a time is added or changed.
+// added tells the cursor that a row with the given time was added or changed.
 func (l *unmatchedCursor[K, L, R]) added(at int64, left bool) {
 	if (l.ended || at <= l.from.at) && (l.takes(left) || len(l.rows) > 0 && at >= l.rows[0].at) {
 		l.rewind(at)
 	}
 }
 
-// removed is called when a row of a time may have been removed.
+// removed tells the cursor that a row with the given time may have been removed.
 func (l *unmatchedCursor[K, L, R]) removed(at int64) {
 	if n := len(l.rows); n > 0 && l.rows[0].at <= at && at <= l.rows[n-1].at {
 		l.rewind(at)
 	}
 }
 
-// rewind makes the cursor read the rows from a time on again.
+// rewind makes the cursor read the store again, starting at the given time.
 func (l *unmatchedCursor[K, L, R]) rewind(at int64) {
 	for n := len(l.rows) - 1; n >= 0 && l.rows[n].at >= at; n-- {
 		l.rows[n], l.rows = waitRow[K, L, R]{}, l.rows[:n]

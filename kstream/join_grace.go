@@ -21,9 +21,9 @@ import (
 	"github.com/millrace/millrace/serde"
 )
 
-// Grace delays the records of a stream before they join a versioned table, until the stream's time is wait past their
-// timestamps. Table updates that arrive late then still count. The records are joined in timestamp order. They wait in
-// the store <name>-waiting, so the join also needs [Named]. Default: 0, records are joined at once.
+// Grace delays a stream before it joins a versioned table, so that the join also sees table updates that arrive late.
+// Records are joined in timestamp order, once the stream's time has passed their timestamps by the given duration. They
+// wait in the store <name>-waiting, so the join also needs [Named]. Default: 0, records are joined at once.
 //
 //	orders.JoinTable(prices, price, kstream.Named("priced"), kstream.Grace(time.Minute))
 func Grace(wait time.Duration) Option { return streamGrace(wait) }
@@ -46,8 +46,8 @@ func (o streamOptions) checkGrace(history time.Duration) error {
 	return nil
 }
 
-// inOrder holds records back until the watermark is wait past their timestamps, and emits them in timestamp order.
-// Records with a null key or value pass at once, because they match no row.
+// inOrder holds each record back until the watermark has passed its timestamp by the given duration, and emits records
+// in timestamp order. Records with a null key or value pass at once, because they match no row.
 func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Stream {
 	store, what := name+"-waiting", fmt.Sprintf("join %q", name)
 	keys, values := flow.KeySerde[K](in, what), flow.ValueSerde[V](in, what)
@@ -84,7 +84,7 @@ func inOrder[K, V any](in flow.Stream, name string, wait time.Duration) flow.Str
 type graceBuffer[K, V any] struct {
 	wait      int64
 	keys      serde.Serde[K]
-	observed  *int64 // the operator's time
+	observed  *int64 // the highest watermark so far
 	watermark plan.Watermark
 	core      *statestore.KeyValueCore
 	store     *statestore.KeyValueStore[waitPosition, processor.Record[K, V]]
@@ -95,7 +95,7 @@ type graceBuffer[K, V any] struct {
 	due   []dueRecord[K, V]     // reused
 	buf   []byte                // the encoded keys of due
 
-	chunks plan.Portions
+	chunks plan.Portions // splits the work on many due records into chunks, with commits in between
 }
 
 func (o *graceBuffer[K, V]) process(r processor.Record[K, V]) error {
@@ -116,7 +116,7 @@ func (o *graceBuffer[K, V]) process(r processor.Record[K, V]) error {
 	return nil
 }
 
-// pass emits a record that does not wait, after any due records that the last chunk left behind.
+// pass emits a record that need not wait. If earlier records are still due, it emits them first.
 func (o *graceBuffer[K, V]) pass(r processor.Record[K, V]) error {
 	if o.chunks.Stopped {
 		if err := o.sendDue(nil); err != nil {
@@ -181,8 +181,8 @@ func (o *graceBuffer[K, V]) sendDue(p *plan.Portions) error {
 	}
 }
 
-// These limit the records that are sorted together: a bulk import can give millions of records one timestamp. The bytes
-// count only records from before the last commit, because the others are in memory anyway.
+// These limit how many records takeFirst sorts together, because a bulk import can give millions of records one
+// timestamp. Only records from before the last commit count towards the bytes: the others are in memory anyway.
 const mostSorted, mostSortedBytes = 1 << 14, 16 << 20
 
 // takeFirst moves the first records with the earliest timestamp to o.due, if they have waited long enough. It sorts

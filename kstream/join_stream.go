@@ -150,7 +150,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 	return streamAt[K, Out](out)
 }
 
-// joinInput returns the stream partitioned by its key. With nulls, records with a null key are kept, in any partition.
+// joinInput returns the stream partitioned by its key. If nulls is true, it keeps records with a null key.
 func joinInput(s flow.Stream, topic string, nulls bool) flow.Stream {
 	switch {
 	case !s.Rekeyed:
@@ -169,8 +169,8 @@ type pair[L, R any] struct {
 }
 
 // A sided carries a value of one stream to the join, which adds the other stream's value. It is passed by pointer,
-// because a record with a whole pair would not fit the argument registers. Several may be in flight: records wait
-// before the join if the other stream makes slow calls.
+// because a record with a whole pair would not fit the CPU's argument registers. One sided is not enough for a task,
+// because records queue up before the join if the other stream has asynchronous calls.
 type sided[L, R any] struct {
 	pair[L, R]
 	spares *plan.Spares[sided[L, R]] // the pool that the join returns it to
@@ -197,7 +197,7 @@ func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K
 	o := statestore.WindowOptions{
 		Size: max(0, within.BeforeMs()+within.AfterMs()), Retention: max(1, within.KeepMs()-within.DefaultGraceMs()), Duplicates: true,
 	}
-	if o.Retention < within.KeepMs() { // the layout of a store depends on its retention
+	if o.Retention < within.KeepMs() { // raising Retention itself would change the store's layout
 		o.Needed = within.KeepMs()
 	}
 	return plan.GraphOf(t).AddStore(&plan.Store{
@@ -219,7 +219,7 @@ type streamJoin[K, L, R, Out any] struct {
 	nullKey   func(K) bool // nil if K has no null
 	f         func(*pair[L, R]) (Out, error)
 	next      flow.Next[K, Out]
-	observed  *int64 // the operator's time, by either stream
+	observed  *int64 // the highest watermark so far, from both streams
 	watermark plan.Watermark
 	grace     int64
 	left      joinSide[K, L]
@@ -227,7 +227,7 @@ type streamJoin[K, L, R, Out any] struct {
 
 	unmatched *unmatched[K, L, R] // nil in an inner join
 	chunks    plan.Portions
-	headers   []processor.Header // of the record whose scan stopped after a chunk; a restart loses them
+	headers   []processor.Header // of the record that began an unfinished scan for unmatched records; lost on restart
 }
 
 // A joinSide is one of the two streams of a join. before and after limit the timestamps of the other stream's records
@@ -243,7 +243,7 @@ type joinSide[K, V any] struct {
 	lastAt    int64               // the latest time that a match can have
 }
 
-// findMatches reads the first batch of matches from a time on. A key can have more matches than fit into memory.
+// findMatches reads one batch of matches, starting at the given time. A key can have more matches than fit into memory.
 func (s *joinSide[K, V]) findMatches(key K, from int64) (err error) {
 	s.matches, s.matchedTo, err = s.store.AppendFirstRows(s.matches[:0], key, from, s.lastAt)
 	return err
@@ -267,8 +267,8 @@ func (j *streamJoin[K, L, R, Out]) process(r processor.Record[K, *sided[L, R]]) 
 	return err
 }
 
-// processSide processes a record of the stream own. It stores the record, emits the unmatched records that are due, and
-// joins the record with the other stream. v and partner are the two sides of the record's pair.
+// processSide stores a record, emits the unmatched records that are due, and joins the record with the other stream.
+// The argument own is the record's side. v points to the record's value in its pair, and partner to the other value.
 func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.Record[K, *sided[L, R]], own *joinSide[K, V], other *joinSide[K, O], v *V, partner *opt.V[O]) error {
 	*j.observed = max(*j.observed, j.watermark.With(r.Timestamp))
 	if own.null != nil && own.null(*v) {
@@ -335,8 +335,7 @@ func joinMatches[K, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *processor.
 }
 
 // emit emits the result of a pair, unless the join function fails. It recovers a panic of that function or of a
-// downstream operator, so that the other results are still emitted, and so that emitDue does not join the same record
-// again.
+// downstream operator. Otherwise the remaining results would be lost, and emitDue would join the same record again.
 func (j *streamJoin[K, L, R, Out]) emit(key K, p *pair[L, R], timestamp int64, headers []processor.Header) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -355,14 +354,13 @@ func (j *streamJoin[K, L, R, Out]) emit(key K, p *pair[L, R], timestamp int64, h
 	}
 }
 
-// atTime emits the unmatched records that become due without a record.
+// atTime emits the unmatched records that are due. It is called when event time advances without a record.
 func (j *streamJoin[K, L, R, Out]) atTime(now int64) error {
 	*j.observed, j.headers = max(*j.observed, now), nil
 	return j.emitRest(&j.chunks)
 }
 
-// emitDue emits the unmatched records that can no longer match. after is the bound by which unmatched.due decides
-// whether to scan.
+// emitDue emits the unmatched records that can no longer match. For the argument after, see [unmatched.due].
 func (j *streamJoin[K, L, R, Out]) emitDue(after int64, headers []processor.Header, chunks *plan.Portions) error {
 	err := j.unmatched.due(*j.observed, after, chunks, func(key K, p *pair[L, R], timestamp int64) error {
 		return j.emit(key, p, timestamp, headers)

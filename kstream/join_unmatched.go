@@ -12,15 +12,16 @@ import (
 	"github.com/millrace/millrace/opt"
 )
 
-// An unmatched holds the records of a left or outer join that have no match yet, in one task. It follows
-// KStreamKStreamJoin.emitNonJoinedOuterRecords of Kafka Streams, both in its order and in its rule of when to scan.
+// An unmatched holds the records of a left or outer join that have no match yet, in one task. A record is open while it
+// can still find a match. After that it is closed, or due, and a scan emits it. The order and timing of the scans are
+// those of KStreamKStreamJoin.emitNonJoinedOuterRecords in Kafka Streams.
 type unmatched[K, L, R any] struct {
 	env     plan.Env
 	within  windowspec.Join
 	store   *statestore.KeyValueStore[waitKey[K], waiting[L, R]]
 	cursors []unmatchedCursor[K, L, R] // one in a left join; otherwise the right side's and the left side's
-	// oldest is the time of the oldest waiting record as of the last scan, or NoTime. It is committed, because the next
-	// scan depends on it.
+	// oldest is the time of the oldest waiting record as of the last scan, or NoTime. It is committed with the task's
+	// state, because it decides when the next scan happens.
 	oldest *int64
 	// No waiting record is later than newest. If isNewest is true, one has exactly that time.
 	newest   int64
@@ -85,8 +86,8 @@ func (u *unmatched[K, L, R]) remove(key K, at int64, left bool) error {
 	return u.store.DeleteIfAny(waitKey[K]{at: at, left: left, key: key}, at)
 }
 
-// due calls emit for the records that can no longer match at the time observed, in order of time, right before left,
-// and key. It scans only if the oldest record is outside the window of a new record with the bound after.
+// due calls emit for the records that are closed at the given observed time, ordered by time, then by side (right
+// first), then by key. It scans only if u.oldest + after + grace < observed.
 func (u *unmatched[K, L, R]) due(observed, after int64, p *plan.Portions, emit emitter[K, L, R]) error {
 	if *u.oldest == plan.NoTime || *u.oldest+after+u.within.GraceMs() >= observed || !u.mayScan() {
 		return nil
@@ -145,8 +146,8 @@ func (u *unmatched[K, L, R]) sendClosed(observed int64, p *plan.Portions, emit e
 	}
 }
 
-// endScanEarly is endScan for a scan that has left due rows to later chunks. By then the current record will be waiting
-// too, and it must not count.
+// endScanEarly is endScan for a scan that has stopped after a chunk, with due rows left. It sets u.oldest now, because
+// the current record will be in the store when the scan resumes, and must not affect u.oldest.
 func (u *unmatched[K, L, R]) endScanEarly(observed, last int64) error {
 	open := make([]unmatchedCursor[K, L, R], len(u.cursors))
 	for i := range open {
@@ -179,8 +180,9 @@ func (u *unmatched[K, L, R]) firstClosed(observed int64) (first *unmatchedCursor
 	return first, nil
 }
 
-// endScan sets oldest to the time at which a scan of Kafka Streams would end: at the value after the first open values
-// of both sides, or else at the last value. last is the time of the last row that this scan has emitted.
+// endScan sets u.oldest to the time at which a scan of Kafka Streams would stop. Such a scan stops one value after it
+// has seen an open value of each side, or else at the last value in the store. The argument last is the time of the
+// last row that this scan has emitted.
 func (u *unmatched[K, L, R]) endScan(lines []unmatchedCursor[K, L, R], last int64) error {
 	var later *unmatchedCursor[K, L, R]
 	open := 0
@@ -205,7 +207,7 @@ func (u *unmatched[K, L, R]) endScan(lines []unmatchedCursor[K, L, R], last int6
 	return err
 }
 
-// findNewest sets newest to the time of the last row, if there is one at or after from.
+// findNewest sets u.newest to the time of the last row in the store, unless that row is older than the given time.
 func (u *unmatched[K, L, R]) findNewest(from int64) error {
 	if u.isNewest {
 		return nil

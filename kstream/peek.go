@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Peek calls look for each record and forwards the record unchanged. Use it to log, count or debug. After a crash, look
-// may be called again for the same record.
+// Peek calls a function for each record and forwards the record unchanged. Use it to log, count or debug. After a
+// crash, the function may be called again for the same record.
 func (s *KStream[K, V]) Peek(look func(processor.Record[K, V])) *KStream[K, V] {
 	out := filtered(s.end(), "peek", func(r flow.Record) bool {
 		look(flow.Typed[K, V](r))

@@ -49,8 +49,8 @@ func (s *KStream[K, V]) ProcessValuesWith[V2 any](name string, open func(pc *pro
 	return streamAt[K, V2](out)
 }
 
-// process adds a custom processor. With keepsKey, K2 is K. Each closure that a record passes copies it, so there is
-// only one before the program's function and one after it.
+// process adds a custom processor. If keepsKey is true, K2 must be K. Every call through a closure copies the record,
+// so there is only one closure before the program's function and one after it.
 func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), keepsKey bool, stores []processor.StoreRef) flow.Stream {
 	out := s.end().InOrder().TryThenDirect(op, name, flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) (flow.Entry, error) {
 		var key K // of the current record
@@ -82,8 +82,8 @@ func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*pro
 	return out
 }
 
-// A forwardState describes a processor's current input record. While inHand is true, key replaces the keys of forwarded
-// records.
+// A forwardState describes a processor's current input record. inHand is true while a processor that keeps keys is
+// processing a record. Forwarded records then get the input record's key.
 type forwardState[K any] struct {
 	key       *K
 	inHand    bool

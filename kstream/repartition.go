@@ -21,9 +21,9 @@ func (n repartitionPartitions) applyRepartition(o *repartitionOptions) {
 	o.partitions, o.given = int32(n), true
 }
 
-// Partitions sets the number of partitions of a repartition topic, and so the number of tasks that read it. It cannot
-// change while the topic exists. Default: the number of the topics that it is joined with, or else of the topics that
-// its records come from.
+// Partitions sets the number of partitions of a repartition topic, and so the number of tasks that read it. The number
+// cannot change while the topic exists. Default: as many partitions as the topics that the stream is joined with, or
+// else as the topics that its records come from.
 func Partitions(n int32) RepartitionOption { return repartitionPartitions(n) }
 
 // Repartition sends the stream through the topic <application id>-<name>-repartition, partitioned by the current key.

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Sample keeps about the given share of the records. share must be above 0 and at most 1. The choice is a hash of the
-// timestamp and the encoded key and value, so it is the same after a crash, on every instance and in every run. A
+// Sample keeps about the given share of the records. share must be above 0 and at most 1. A hash of the timestamp and
+// the encoded key and value decides, so the sample is the same after a crash, on every instance and in every run. A
 // smaller sample is a subset of a larger one.
 func (s *KStream[K, V]) Sample(share float64) *KStream[K, V] {
 	return (*KStream[K, V])(flow.NewHandle(sample(s.end(), share)))
@@ -50,7 +50,7 @@ func (s *KStream[K, V]) SampleBy[ID any](share float64, id func(K, V) ID) *KStre
 // sampleSalt makes the choice independent of the hashes that stores and sketches take of the same bytes.
 const sampleSalt = "sample"
 
-// sampled adds an operator that keeps records by the hash of the bytes that encode appends.
+// sampled adds an operator that keeps or drops each record by a hash. The function encode appends the bytes to hash.
 func sampled(s flow.Stream, what string, share float64, encode func([]byte, flow.Record) ([]byte, error)) flow.Stream {
 	if !(share > 0 && share <= 1) {
 		flow.Check(s.T, fmt.Errorf("%s: the share is %v, it must be above 0 and at most 1", what, share))

@@ -36,8 +36,8 @@ func (w *SessionWindowed[K, V]) Emit(mode window.EmitMode) *SessionWindowed[K, V
 	return &next
 }
 
-// Late adds a side output for the records that arrive too late for a session. use is called with their stream when an
-// aggregation is defined. See [TimeWindowed.Late]. Default: late records are dropped and counted.
+// Late adds a side output for the records that arrive too late for a session. Its function receives their stream when
+// an aggregation is defined. See [TimeWindowed.Late]. Default: late records are dropped and counted.
 func (w *SessionWindowed[K, V]) Late(use func(late *KStream[K, V])) *SessionWindowed[K, V] {
 	next := *w
 	next.late = use

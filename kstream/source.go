@@ -54,11 +54,11 @@ type only struct {
 
 // TimeBy sets a timestamp extractor. f returns the event time of a record in ms since the Unix epoch, or a negative
 // number to drop and count the record. r has the record's own timestamp. partitionTime is the highest event time of the
-// earlier records in its partition, or -1 if there are none. Default: the event
-// time that the topic declares, or else the record's timestamp.
+// earlier records in its partition, or -1 if there are none. Default: the event time that the topic declares, or else
+// the record's timestamp.
 //
-// TimeBy overrides [topic.Topic.Time], which is simpler if the time is in the value. That method also describes the
-// time of a null that V cannot represent.
+// TimeBy overrides [topic.Topic.Time], which is simpler if the time is in the value. See that method for the event time
+// of a null that V cannot represent.
 func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int64) SourceOptionFor[K, V] {
 	by := &timeBy{given: f, key: reflect.TypeFor[K](), value: reflect.TypeFor[V]()}
 	if f != nil {
@@ -75,8 +75,8 @@ func TimeBy[K, V any](f func(r processor.Record[K, V], partitionTime int64) int6
 // K must be the source's key type. The compiler cannot check that, because keep does not determine the value type, so
 // another type is an error of the topology.
 //
-// As with [KStream.Filter], skipped records are not counted as dropped. They advance the task's stream time, but close
-// no window. If event time comes from a field, they do not advance it, because their time is unknown.
+// As with [KStream.Filter], skipped records are not counted as dropped, and close no window. They advance the task's
+// stream time, unless event time comes from a field of the value, which is not decoded.
 func Only[K any](keep func(key K, headers processor.Headers) bool) SourceOption {
 	one := only{given: keep}
 	if keep != nil {

@@ -4,7 +4,7 @@ package kstream
 
 import "github.com/millrace/millrace/internal/dsl/flow"
 
-// Branch splits the stream in two: the records for which is returns true, and the others.
+// Branch splits the stream in two: the records for which the predicate returns true, and the others.
 func (s *KStream[K, V]) Branch(is func(K, V) bool) (yes, no *KStream[K, V]) {
 	branches := s.Split(is)
 	return branches[0], branches[1]

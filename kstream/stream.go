@@ -51,8 +51,8 @@ func withValues(s *flow.Stream, values serdecore.Untyped) *flow.Stream {
 	return &out
 }
 
-// Go compiles each method of KStream that has no type parameters of its own for each stream type in a program, used or
-// not. So the methods only wrap the program's functions, and the functions below implement the operators.
+// For each stream type in a program, Go compiles all methods of KStream that have no type parameters of their own, even
+// unused ones. So the methods only wrap the program's functions, and the functions below implement the operators.
 
 // filtered adds an operator that forwards the records for which keep returns true.
 func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stream {

@@ -13,8 +13,8 @@ import (
 // id>-<name>-repartition.
 //
 // A tombstone deletes the row even if the topic's value type has no null. It then bypasses the operators before the
-// table, provided that they keep the key and the order of records. If one does not, such as SelectKey, the source's
-// error policy handles the tombstone as a record that cannot be decoded.
+// table, provided that they keep the key and the order of records. If an operator such as SelectKey is in the way, the
+// source's error policy handles the tombstone as a record that cannot be decoded.
 func (s *KStream[K, V]) ToTable(name string, options ...ktable.OptionFor[V]) *ktable.KTable[K, V] {
 	return (*ktable.KTable[K, V])(toTable(s.end(), name, table.Gather(options)))
 }

@@ -21,11 +21,11 @@ func (s *KStream[K, V]) OnError(p processor.Policy) *KStream[K, V] {
 	return s
 }
 
-// An attempt is one task's instance of an operator whose function may fail. try calls the function and keeps its
-// result, and send emits that result.
+// An attempt is one task's instance of an operator whose function may fail. The field try calls the function and keeps
+// its result, and the field send emits that result.
 type attempt struct{ try, send func(flow.Record) error }
 
-// tried adds an operator that is an attempt. Its error policy handles the failures of try.
+// tried adds an operator that runs an attempt for each record. Its error policy handles the errors of attempt.try.
 func tried(s flow.Stream, op string, out flow.Types, build func(next flow.Entry) attempt) flow.Stream {
 	end := s.Then(op, "", out, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		a := build(flow.Guard(env, n, next))

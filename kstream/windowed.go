@@ -40,7 +40,7 @@ func (w *TimeWindowed[K, V]) Emit(mode window.EmitMode) *TimeWindowed[K, V] {
 }
 
 // Late adds a side output for the records that arrive too late for all their windows, like sideOutputLateData of Flink.
-// use is called with their stream when an aggregation is defined. Default: late records are dropped and counted.
+// Its function receives their stream when an aggregation is defined. Default: late records are dropped and counted.
 //
 //	w.Late(func(late *kstream.KStream[string, Reading]) { late.To(LateReadings) })
 //
