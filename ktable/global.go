@@ -30,8 +30,8 @@ func Global[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]) 
 	return GlobalWith(t, name, in)
 }
 
-// GlobalWith is [Global] with options: [AllowRetention], [Expire] and [NoExpiry]. A table with windowed keys needs one
-// of the last two. Rows expire by the highest timestamp in all partitions of the topic, not by the time of a stream
+// GlobalWith is [Global] with options: [AllowRetention], [Expire] and [NoExpiry]. A table with windowed keys needs
+// Expire or NoExpiry. Rows expire by the highest timestamp in all partitions of the topic, not by the time of a stream
 // that joins them.
 func GlobalWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V], options ...GlobalOption) *GlobalTable[K, V] {
 	return (*GlobalTable[K, V])(table.NewGlobal[K, V](t, name, topicdef.Erase(in), table.Gather(options)))

@@ -23,9 +23,9 @@ func Keys[K any](s serde.Serde[K]) GroupOption[K] { return GroupOption[K]{s} }
 //	orders.GroupBy("by-region", func(_ string, o Order) string { return o.Region }).
 //		Aggregate("revenue", agg.Sum(func(o Order) int64 { return o.Cents }))
 //
-// Changes go through the repartition topic <application id>-<name>-repartition. If the table cannot report the previous
-// value of a row, as a foreign-key join without [Store] cannot, its rows are kept in the store <name>-rows. A windowed
-// table gets no such store, and needs [Store] instead. Aggregations of a windowed table need [Expire] or [NoExpiry].
+// Changes go through the repartition topic <application id>-<name>-repartition. Some tables, such as a foreign-key join
+// without [Store], cannot report the previous value of a row. Their rows are kept in the store <name>-rows, except that
+// a windowed table needs [Store] instead. Aggregations of a windowed table need [Expire] or [NoExpiry].
 func (t *KTable[K, V]) GroupBy[K2 any](name string, f func(K, V) K2, options ...GroupOption[K2]) *Grouped[K2, V] {
 	var keys serde.Serde[K2]
 	for _, option := range options {
@@ -41,8 +41,8 @@ func (g *Grouped[K, V]) Count(name string, options ...OptionFor[int64]) *KTable[
 }
 
 // Reduce combines the values of each group, in a store of that name. The first value is the first result. After that,
-// add receives the current result and a value that enters the group, and remove the current result and a value that
-// leaves it.
+// the function add receives the current result and each value that enters the group. The function remove receives the
+// current result and each value that leaves it.
 func (g *Grouped[K, V]) Reduce(name string, add, remove func(V, V) V, options ...OptionFor[V]) *KTable[K, V] {
 	return (*KTable[K, V])(table.ReduceGroups((*table.Grouped)(g), name, add, remove, table.Gather(options)))
 }

@@ -45,16 +45,16 @@ func (t *KTable[K, V]) OuterJoin[V2, R any](other *KTable[K, V2], f func(opt.V[V
 // topic <application id>-<name>-subscription-repartition, and the matching rows come back through <application
 // id>-<name>-answer-repartition. The store <name>-subscriptions holds the keys of t by foreign key.
 //
-// With [Store] the result has a store of its own. An input that is itself a foreign-key join without a store is
-// materialized in <name>-rows (t) or <name>-other-rows (other). So is a t that emits its changes on commit.
+// With [Store] the result has a store of its own. An input that is itself a foreign-key join without a store gets the
+// store <name>-rows (for t) or <name>-other-rows (for other). If t emits on commit, it gets <name>-rows too.
 //
 // If a stream joins the result, or an operator that depends on order follows it, results are emitted in event-time
 // order. The store <name>-earlier-rows then keeps the previous rows of t until the responses to their changes have
 // arrived.
 //
 // If t is windowed, the join needs [Expire] or [NoExpiry]. The rows of t are then kept in <name>-rows, and a row that
-// expires deletes its result. Neither is needed if t has a [Store], or is an aggregation over time windows or sessions
-// that emits each update.
+// expires deletes its result. Neither option is needed if t has a [Store], or if t is an aggregation over time windows
+// or sessions that emits each update.
 func (t *KTable[K, V]) JoinForeign[K2, V2, R any](name string, other *KTable[K2, V2], keyOf func(K, V) K2, f func(V, V2) R, options ...OptionFor[R]) *KTable[K, R] {
 	join := func(v V, v2 opt.V[V2]) opt.V[R] {
 		if !v2.OK {

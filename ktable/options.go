@@ -45,8 +45,8 @@ func Values[A any](s serde.Serde[A]) OptionFor[A] {
 	return option(func(o *table.Options) { o.Values = new(values) })
 }
 
-// DeleteIf deletes a row of an aggregation when empty returns true for its result. The next value of that key starts a
-// new aggregate. Default: rows are not deleted.
+// DeleteIf deletes a row of an aggregation when the function empty returns true for its result. The next value of that
+// key starts a new aggregate. Default: rows are not deleted.
 //
 //	orders.GroupBy("by-region", region).Count("orders", ktable.DeleteIf(func(n int64) bool { return n == 0 }))
 func DeleteIf[A any](empty func(A) bool) OptionFor[A] {
@@ -61,8 +61,9 @@ func Store(name string) Option {
 }
 
 // Retention sets how long the row of a window stays in the store, in stream time from the window's start, or from a
-// session's end. Default, and minimum: the window's size or the session's gap, plus the grace period. The minimum does
-// not include [window.DefaultGrace]. With [window.OnClose] a row always stays until its result has been emitted.
+// session's end. It must be at least the window's size or the session's gap, plus any grace period that was set
+// explicitly. With [window.OnClose] a row always stays until its result has been emitted. Default: the size or the gap,
+// plus the grace period.
 func Retention(d time.Duration) Option {
 	return option(func(o *table.Options) { o.Retention = d })
 }
@@ -74,22 +75,22 @@ func PartitionedBy(p topic.Partitioner) Option {
 	return option(func(o *table.Options) { o.Partitioner = p })
 }
 
-// Expire sets a time to live: a row is deleted when stream time is life past the highest timestamp of its updates. The
-// deletion is emitted like any other change, with the expiry time as its timestamp, and the changelog gets a tombstone.
-// An aggregation starts again with the next value. Default: rows do not expire.
+// Expire sets a time to live: a row is deleted when stream time has passed the row's highest timestamp by that
+// duration. The deletion is emitted like any other change, with the expiry time as its timestamp, and the changelog
+// gets a tombstone. An aggregation starts again with the next value. Default: rows do not expire.
 //
 //	logins.GroupByKey().Count("attempts", ktable.Expire(time.Hour))
 //
 // The timers are in the store <name>-expiry. A new version of the program may add the option to an existing table, or
-// change life.
+// change the duration.
 func Expire(life time.Duration) Option {
 	return option(func(o *table.Options) { o.Expire = opt.Some(life) })
 }
 
-// NoExpiry confirms that rows stay until they are deleted. No deletion is emitted when a window ends, so a store
-// without a retention that is filled from windows grows without limit. These tables therefore need NoExpiry or
-// [Expire]: a windowed table with [Store], an aggregation of its groups, and any table or global table with windowed
-// keys. Default: such a table is an error of the topology.
+// NoExpiry confirms that rows stay until they are deleted. The end of a window emits no deletion, so a store that is
+// filled from windows can grow without limit. The following tables therefore need NoExpiry or [Expire]: a windowed
+// table with [Store], an aggregation of a windowed table's groups, and any table or global table with windowed keys.
+// Default: such a table is an error of the topology.
 func NoExpiry() Option {
 	return option(func(o *table.Options) { o.NoExpiry = true })
 }

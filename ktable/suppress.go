@@ -16,15 +16,15 @@ var ErrBufferFull = table.ErrBufferFull
 // (KIP-328).
 type Suppression struct{ rule table.Suppression }
 
-// UntilWindowCloses emits only the final result of each window: when stream time passes the window's end by the grace
-// period, or a session's end by the gap plus the grace period. The table must have time windows or sessions. A full
-// buffer stops processing with [ErrBufferFull], because a result that is emitted early might not be final.
+// UntilWindowCloses emits only the final result of each window. A time window closes when stream time passes its end by
+// the grace period, and a session when stream time passes its end by the gap plus the grace period. The table must have
+// one of the two. A full buffer stops processing with [ErrBufferFull], because an early result might not be final.
 func UntilWindowCloses() Suppression {
 	return Suppression{table.Suppression{UntilClose: true, Fail: true}}
 }
 
-// UntilTimeLimit holds the changes of a row back until stream time is limit past the first of them, and then emits the
-// latest. A limit of 0 holds nothing back.
+// UntilTimeLimit holds the changes of a row back until stream time has passed the first change by the given duration.
+// It then emits the latest change. A limit of 0 holds nothing back.
 func UntilTimeLimit(limit time.Duration) Suppression {
 	return Suppression{table.Suppression{Limit: limit}}
 }
