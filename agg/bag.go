@@ -14,7 +14,7 @@ import (
 type bag struct {
 	root   node
 	keys   int
-	frozen atomic.Bool // it was cloned, so a change creates a new bag; atomic because goroutines may share a result
+	frozen atomic.Bool // the bag was cloned, so a change must create a new bag; atomic because goroutines share bags
 }
 
 type item struct {
@@ -45,7 +45,7 @@ func (b *bag) all(yield func(item) bool) {
 	}
 }
 
-// nth returns the key at an index below size. Each key takes as many indexes as its count.
+// nth returns the key at an index in sorted order, counting repeated keys. The index must be less than b.size().
 func (b *bag) nth(index int64) []byte { return b.root.nth(index) }
 
 // last returns the greatest key of a bag that is not empty.
@@ -78,7 +78,7 @@ func (b *bag) add(key []byte, n int64) *bag {
 	return b
 }
 
-// passesPerAdd is about how many items are copied in the time of one add.
+// passesPerAdd is the cost of one call of add, measured in items that a sequential merge copies in the same time.
 const passesPerAdd = 12
 
 // merge returns the union of two bags, in time proportional to the smaller one. It may modify b, but not other.
@@ -108,9 +108,9 @@ func (b *bag) appendTo(dst []byte) []byte {
 	return b.root.appendTo(slices.Grow(dst, b.root.bytes()))
 }
 
-// readBag decodes the output of appendTo. accept checks each key, and returns the key to store.
+// readBag decodes the output of appendTo. The function accept checks each key, and returns the key to store.
 func readBag(src []byte, accept func(key []byte) ([]byte, error)) (b *bag, err error) {
-	sorted := newScratch() // used until a key is out of order: accept may change keys
+	sorted := newScratch() // collects the items while they are in order; keys that accept changes may not be
 	defer sorted.free()
 	var last []byte
 	var total int64

@@ -17,12 +17,12 @@ type node struct {
 	items []byte // of a leaf
 	below []node // the children of a branch; none is empty
 	total int64  // the sum of all counts
-	owned bool   // items or below belong to a single bag, provided that the ancestors do too
+	owned bool   // no clone of the bag shares items or below; valid only if all ancestors are owned too
 }
 
-// A change after a clone copies a leaf and the branches above it, so both are kept small.
+// The first change after a bag is cloned copies a leaf and the branches above it, so both are kept small.
 const (
-	leafBytes = 384 // unless it has only one item
+	leafBytes = 384 // the maximum size of a leaf with more than one item
 	fanOut    = 8
 )
 
@@ -86,7 +86,7 @@ func (n *node) addItem(key []byte, by int64) (keys int) {
 	return 0
 }
 
-// find returns the byte range of a leaf where the item of key is or would be, and its count.
+// find returns the byte range that the item of key has or would have in a leaf, and the item's count.
 func (n *node) find(key []byte) (from, to int, count int64) {
 	for left := n.items; len(left) > 0; from = len(n.items) - len(left) {
 		var it item
@@ -115,7 +115,7 @@ func (n *node) replace(from, to int, head, key []byte) {
 	copy(n.items[from+copy(n.items[from:end], head):], key)
 }
 
-// split cuts off the second half of a node that has just become too long. Otherwise it returns an empty node.
+// split cuts off and returns the second half of a node that is too long. Otherwise it returns an empty node.
 func (n *node) split() (right node) {
 	switch {
 	case !n.owned:

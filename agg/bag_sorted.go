@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// The functions here work on sorted items, in the encoding of [bag.appendTo]. They build a bag in one pass, where add
-// would search the tree for each item.
+// A bag is a sorted multiset, stored as a tree (see bag.go). The functions here work on its items in sorted order, in
+// the encoding of [bag.appendTo]. They build the tree in one pass, which is faster than calling add for each item.
 
 func appendItem(dst []byte, it item) []byte {
 	return append(binary.AppendUvarint(binary.AppendUvarint(dst, uint64(it.count)), uint64(len(it.key))), it.key...)
@@ -39,7 +39,7 @@ func bagOf(sorted []byte) *bag {
 		b.root, _ = b.cutLeaf(sorted, leafBytes, nil)
 		return b
 	}
-	const filled = leafBytes * 3 / 4 // so that the next items split no leaf
+	const filled = leafBytes * 3 / 4 // leaves room, so that the next additions split no leaf
 	nodes := make([]node, 0, len(sorted)/filled+2)
 	for last := []byte(nil); len(sorted) > 0; {
 		var leaf node
@@ -53,8 +53,8 @@ func bagOf(sorted []byte) *bag {
 	return b
 }
 
-// cutLeaf returns a leaf of the first items, and its last key. The leaf has at most most bytes, unless it has only one
-// item. The items are added to b.keys. before is the last key of the previous leaf, or nil.
+// cutLeaf makes a leaf of the first items, adds their number to b.keys, and returns the leaf and its last key. The
+// argument most limits the bytes of a leaf with several items, and before is the previous leaf's last key, or nil.
 func (b *bag) cutLeaf(sorted []byte, most int, before []byte) (leaf node, last []byte) {
 	end := 0
 	for end < len(sorted) {
@@ -72,7 +72,7 @@ func (b *bag) cutLeaf(sorted []byte, most int, before []byte) (leaf node, last [
 	return leaf, last
 }
 
-// branchesOver returns the tree level above nodes, reusing their slice.
+// branchesOver returns the parent branches for one level of nodes. It overwrites the given slice.
 func branchesOver(nodes []node) []node {
 	branches := nodes[:0]
 	for below := range slices.Chunk(nodes, fanOut) {

@@ -9,9 +9,9 @@ import (
 // Any is implemented by every aggregator, and only by those of this package. An operation that only adds values takes
 // an Any. Programs can call its methods to test an aggregator, or to use it inside another.
 //
-// Each update has two forms. The plain form leaves its aggregate unchanged, provided that the aggregator's functions do
-// not modify it or are declared with [InPlace]. The Owned form may modify the aggregate, and saves a copy. Use it only
-// on an aggregate that you own: one that Init, Own or an update has returned, and that you have not shared since.
+// Each update has two forms, such as Add and AddOwned. Add leaves its aggregate unchanged, provided that the
+// aggregator's functions do not modify it or are declared with [InPlace]. AddOwned may modify it, which avoids a copy.
+// So you must own that aggregate: Init, Own or an update has returned it, and you have not shared it since.
 type Any[V, A any] interface {
 	// Init returns a new empty aggregate.
 	Init() A

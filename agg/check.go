@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/internal/dsl/aggtraits"
 )
 
-// A summarized is an aggregate whose JSON holds its result only.
+// A summarized is an aggregate whose JSON has only the result, and lacks the state that further updates need.
 type summarized interface{ summarized() }
 
-// checked records invalid arguments of maker, the function that created g, and returns g.
+// checked returns g after recording in it any invalid argument of its constructor, whose name is maker.
 func (g Aggregator[V, A]) checked(maker string, hasFunc bool, err error) Aggregator[V, A] {
 	if !hasFunc {
 		err = errors.Join(errors.New("the function is nil"), err)

@@ -41,8 +41,8 @@ type countSummary struct {
 	Count int64 `json:"count"`
 }
 
-// beginJSON returns the start of a JSON object, up to its member "count", with capacity for more further bytes. Results
-// are written with each record, and package json would take several times as long.
+// beginJSON returns the start of a JSON object, with the member "count". The argument more is the spare capacity in
+// bytes. Results are written with each record, and package json would take several times as long.
 func beginJSON(count int64, more int) []byte {
 	return strconv.AppendInt(append(make([]byte, 0, 24+more), `{"count":`...), count, 10)
 }
@@ -67,7 +67,7 @@ func (d Distinct) merge(other Distinct) Distinct {
 // MarshalJSON returns {"count":3}.
 func (d Distinct) MarshalJSON() ([]byte, error) { return append(beginJSON(d.Count(), 1), '}'), nil }
 
-// UnmarshalJSON reads only the result. No values can be added to it.
+// UnmarshalJSON reads only the count. The result does not accept further values.
 func (d *Distinct) UnmarshalJSON(src []byte) error {
 	*d = Distinct{summary: new(countSummary)}
 	return json.Unmarshal(src, d.summary)

@@ -23,14 +23,14 @@ var (
 	errSummary = errors.New("the JSON of this aggregate holds its result only, so an aggregation cannot continue from it: keep the default serde for the store")
 )
 
-// needWhole panics if an aggregate that is about to change was read from JSON.
+// needWhole panics if an aggregate that is about to change was read from JSON, which has only its result.
 func needWhole(isSummary bool) {
 	if isSummary {
 		panic(errSummary)
 	}
 }
 
-// cutFormat returns the first byte of src, 0 if there is none, and the rest.
+// cutFormat returns the first byte of src and the rest. The byte is 0 if src is empty.
 func cutFormat(src []byte) (format byte, rest []byte) {
 	if len(src) == 0 {
 		return 0, nil

@@ -34,7 +34,7 @@ type Estimate struct {
 	// At most one field is set. The memory that they point to is never modified.
 	hashes    []uint64 // ascending, at most maxHashes
 	registers *registers
-	summary   *countSummary // it was read from JSON
+	summary   *countSummary // set if the Estimate was read from JSON
 }
 
 const maxHashes = 128
@@ -105,7 +105,7 @@ func union(a, b []uint64) []uint64 {
 // MarshalJSON returns {"count":3}.
 func (e Estimate) MarshalJSON() ([]byte, error) { return append(beginJSON(e.Count(), 1), '}'), nil }
 
-// UnmarshalJSON reads only the result. No values can be added to it.
+// UnmarshalJSON reads only the count. The result does not accept further values.
 func (e *Estimate) UnmarshalJSON(src []byte) error {
 	*e = Estimate{summary: new(countSummary)}
 	return json.Unmarshal(src, e.summary)

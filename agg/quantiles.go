@@ -51,7 +51,7 @@ func checkQuantiles(quantiles ...float64) error {
 type Distribution struct {
 	// The DDSketch library maps numbers to bins. The counters are in a bag, because the library's sketch cannot remove
 	// a value, and can only be copied whole.
-	bins    *bag // by binOf, 4 bytes
+	bins    *bag // each key is a result of binOf, in 4 bytes
 	shown   []float64
 	summary *quantileSummary // set if it was read from JSON
 }
@@ -66,7 +66,7 @@ var binning, _ = mapping.NewLogarithmicMapping(0.01) // fails only for an accura
 // Bins are numbered in the order of their values.
 const (
 	binOfZero = 1 << 17
-	toOne     = 1 << 16 // from binOfZero to the bins of 1 and of -1
+	toOne     = 1 << 16 // the distance from binOfZero to the bin of 1, and to the bin of -1
 )
 
 func binOf(x float64) uint32 {
@@ -98,9 +98,9 @@ func (d Distribution) Count() int64 {
 	return d.bins.size()
 }
 
-// Quantile returns, within 1%, the smallest value that the share q of all values do not exceed: 0.5 gives the median,
-// and 1 the maximum. It returns NaN if there are no values, if q is not between 0 and 1, or if d was read from JSON
-// that does not contain q.
+// Quantile returns the q-quantile, within 1%: the smallest value that is at least as large as the fraction q of all
+// values. So 0.5 gives the median, and 1 the maximum. It returns NaN if there are no values, if q is not between 0 and
+// 1, or if d was read from JSON that does not contain q.
 func (d Distribution) Quantile(q float64) float64 {
 	if d.summary != nil {
 		if x, ok := d.summary.Quantiles[quantileName(q)]; ok {
@@ -147,7 +147,7 @@ func (d Distribution) MarshalJSON() ([]byte, error) {
 	return append(bytes.TrimSuffix(text, []byte(",")), "}}"...), nil
 }
 
-// UnmarshalJSON reads only the result. No values can be added to it.
+// UnmarshalJSON reads only the count and the listed quantiles. The result does not accept further values.
 func (d *Distribution) UnmarshalJSON(src []byte) error {
 	*d = Distribution{summary: new(quantileSummary)}
 	return json.Unmarshal(src, d.summary)

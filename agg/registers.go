@@ -17,8 +17,9 @@ const (
 	zeroRun       = 64 // in the encoding, a byte zeroRun+n stands for n+1 registers that are 0
 )
 
-// registers holds the registers of a HyperLogLog. Each has the highest rank of its hashes: the position of the first 1
-// after the index bits. A change creates new registers, which share all unchanged pages with the old ones.
+// registers holds the registers of a HyperLogLog. The first indexBits bits of a hash choose its register, and its rank
+// is the position of the first 1 in the other bits. A register holds the highest rank of its hashes. A change creates a
+// new registers value, which shares all unchanged pages with the old one.
 type registers struct {
 	pages [registerCount / pageSize]*[pageSize]byte
 	ranks [maxRank + 1]uint16 // how many registers have each rank
@@ -35,8 +36,8 @@ var noRegisters = func() *registers {
 
 func (r *registers) at(i int) byte { return r.pages[i/pageSize][i%pageSize] }
 
-// raise returns registers in which register i is at least rank. r is base, or was made from it by raise. Memory of base
-// is copied before it is changed.
+// raise returns registers in which register i is at least rank. It may modify r, but copies any memory that r shares
+// with base first. r must be base, or a result of raise with the same base.
 func (r *registers) raise(base *registers, i int, rank byte) *registers {
 	old, page := r.at(i), i/pageSize
 	if rank <= old {
@@ -62,8 +63,7 @@ func (r *registers) with(hashes ...uint64) *registers {
 	return next
 }
 
-// eachAbove calls fn for the registers that are higher than those of other, in their order. It compares eight at a
-// time.
+// eachAbove calls fn, in order, for each register that is higher in r than in other. It compares eight at a time.
 func (r *registers) eachAbove(other *registers, fn func(i int, rank byte)) {
 	const tops = 0x8080808080808080 // no rank has this bit
 	for p, page := range r.pages {

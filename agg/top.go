@@ -99,10 +99,11 @@ func (k *ranker[V]) add(r Ranking[V], v V, count int64) Ranking[V] {
 	return r
 }
 
-// removeWithOtherNotes removes a row that differs from key only in the notes that package lossless writes before its
-// value. A row that an earlier release ranked lacks the time zones of its times, which its table may have kept.
+// removeWithOtherNotes removes the row that equals key if both are compared without notes. Notes are a prefix in which
+// package lossless keeps details such as time zones. A row that an earlier release ranked lacks them, while the same
+// row in its table may have them.
 func removeWithOtherNotes(rows *bag, key []byte) *bag {
-	_, value, _ := lossless.Cut(key[placeSize:]) // it was just written
+	_, value, _ := lossless.Cut(key[placeSize:]) // cannot fail: key was just encoded
 	for it := range rows.all {
 		if !bytes.HasPrefix(it.key, key[:placeSize]) {
 			continue
@@ -129,7 +130,7 @@ func (k *ranker[V]) trim(r Ranking[V]) Ranking[V] {
 // A Ranking is the result of [Top] and [TopRows].
 type Ranking[V any] struct {
 	n       int64
-	rows    *bag           // sort key of the score, 8 bytes | encoded value
+	rows    *bag           // each key is: sortable score, 8 bytes | encoded value
 	summary *topSummary[V] // set if it was read from JSON
 }
 
@@ -166,7 +167,7 @@ func (r Ranking[V]) clone() Ranking[V] { return Ranking[V]{r.n, r.rows.clone(), 
 // MarshalJSON returns {"top":[...]} with the values of [Ranking.Values].
 func (r Ranking[V]) MarshalJSON() ([]byte, error) { return json.Marshal(topSummary[V]{r.Values()}) }
 
-// UnmarshalJSON reads only the result. No values can be added to it.
+// UnmarshalJSON reads only the top values. The result does not accept further values.
 func (r *Ranking[V]) UnmarshalJSON(src []byte) error {
 	*r = Ranking[V]{summary: new(topSummary[V])}
 	return json.Unmarshal(src, r.summary)
