@@ -18,8 +18,9 @@ type offsets map[assign.Partition]int64
 
 // awaitRecords waits until the effects of some records are visible in the given partitions of the store.
 //
-// A task that has committed a record has also written all output derived from it. So the downstream tasks must commit
-// up to the end offsets that the task's output topics have at that moment, and so on until the store is reached.
+// A record may pass through several topics on its way to the store. Once a task has committed the record, the task's
+// output topics contain all of its effects. So awaitRecords then reads the end offsets of those topics, waits until
+// their readers have committed up to these offsets, and repeats that until it reaches the store.
 func (s *source) awaitRecords(ctx context.Context, after []position, partitions []int32) error {
 	if len(after) == 0 {
 		return nil
@@ -50,7 +51,7 @@ func (s *source) awaitRecords(ctx context.Context, after []position, partitions 
 	return nil
 }
 
-// maxHops returns an upper bound on the number of topics that a record passes through on a path. The topics of a
+// maxHops returns an upper bound on the number of topics that a record passes on a path (see pathTo). The topics of a
 // foreign-key join form a cycle, which a record passes at most twice.
 func maxHops(path []*plan.Sub) int {
 	n := 1
@@ -62,9 +63,9 @@ func maxHops(path []*plan.Sub) int {
 	return n
 }
 
-// downstreamEnds takes one step along the path towards the store. done holds input partitions that have been processed
-// far enough. downstreamEnds finds the topics on the path that their tasks write to, and returns the end offsets of
-// those topics' partitions. For a topic at the end of the path, it includes only the queried partitions.
+// downstreamEnds takes one step along the path towards the store. It finds the tasks that read the partitions in the
+// map done, and returns the end offsets of the topics on the path that those tasks write. For a topic at the end of the
+// path, it includes only the queried partitions.
 func (s *source) downstreamEnds(ctx context.Context, path []*plan.Sub, done offsets, queried []int32) (offsets, error) {
 	topics := map[string]bool{}
 	for p := range done {
@@ -173,7 +174,7 @@ func (s *source) checkGlobal(after []position) error {
 	return nil
 }
 
-// pathTo lists last and all sub-topologies upstream of it.
+// pathTo returns the path to the sub-topology last: a list of that sub-topology and all that are upstream of it.
 func pathTo(last *plan.Sub, all []*plan.Sub) []*plan.Sub {
 	var path []*plan.Sub
 	seen := map[*plan.Sub]bool{}
@@ -210,8 +211,8 @@ func reads(sub *plan.Sub, topic string) bool {
 	return slices.ContainsFunc(sub.Sources, func(n *plan.Node) bool { return n.Reads(topic) })
 }
 
-// partitionsOf lists all partitions of a topic. If last is set, the store's own sub-topology reads the topic, and only
-// the queried partitions are listed.
+// partitionsOf lists the partitions of a topic. The flag last says that the store's own sub-topology reads the topic;
+// then only the queried partitions are listed.
 func (s *source) partitionsOf(topic string, last bool, queried []int32) ([]assign.Partition, error) {
 	var parts []assign.Partition
 	if last {

@@ -69,9 +69,9 @@ type ownedInput struct {
 	assign.Partition
 }
 
-// commitWaits lets callers share waits for commits. Each wait costs the task's worker a check per loop iteration, and
-// may cost a request. So a caller joins a wait for an earlier offset, whose result says how far the commit got. It
-// never joins a wait for a later offset, because that offset may not exist.
+// commitWaits lets callers share waits for commits, because each wait costs work in the task's loop, and may cost a
+// request. A caller joins a wait for the same or an earlier offset, and then checks whether the commit has reached its
+// own offset too. It never joins a wait for a later offset, because that offset may not exist.
 type commitWaits struct {
 	mu   sync.Mutex
 	open map[ownedInput][]*commitWait // in descending order of offset
@@ -83,8 +83,8 @@ type commitWait struct {
 	done      chan struct{}
 }
 
-// await waits until an input is committed up to an offset. If there is no wait to join, it calls ask, which must wait
-// for the commit until ctx ends and return the committed offset.
+// await waits until an input is committed up to an offset. If there is no wait to join, it calls the function ask. That
+// function must wait for the commit, or for the end of ctx, and return the committed offset.
 func (c *commitWaits) await(ctx context.Context, input ownedInput, offset int64, ask func() (int64, error)) error {
 	for {
 		w, own := c.join(input, offset)

@@ -96,7 +96,7 @@ func (b *batcher[Key, Item]) serve(ctx context.Context, key Key, q *batchQueue[I
 	}
 }
 
-// next takes the tickets for one request. If there are none, the calling goroutine must exit.
+// next takes the tickets for one request. If it returns none, the calling goroutine must exit.
 func (b *batcher[Key, Item]) next(key Key, q *batchQueue[Item]) []*ticket[Item] {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -23,14 +23,14 @@ import (
 type changelog struct {
 	client       *decompress.Consumer
 	store, topic string
-	prompt       bool          // the caller handles records as soon as they arrive, so it is never behind
+	prompt       bool          // the caller polls without delay, so each poll counts as catching up
 	retention    time.Duration // of tombstones; 0 until it is needed
 
 	mu      sync.Mutex
 	horizon horizon
 }
 
-// openChangelog starts reading at the given offsets. All records from there on were written after the time complete.
+// openChangelog starts reading at the given offsets. All records from there on were written after the given time.
 func (s *source) openChangelog(from changelogs, complete time.Time) (*changelog, error) {
 	return newChangelog(s.client, s.name, s.app.Plan().Changelog(s.name), from, complete)
 }
@@ -41,7 +41,7 @@ func newChangelog(open func(...kgo.Opt) (*kgo.Client, error), store, topic strin
 	var err error
 	c.client, err = decompress.Open(open, kgo.ConsumePartitions(c.offsets(from)), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(),      // so that all readers of a partition reach the same end offset
-		kgo.FetchMaxWait(time.Second)) // an added partition waits for the fetch in flight
+		kgo.FetchMaxWait(time.Second)) // bounds the delay of an added partition, which must wait for the fetch in flight
 	return c, err
 }
 

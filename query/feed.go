@@ -27,12 +27,12 @@ type feed struct {
 	ctx     context.Context // its cause ends the watches
 	stop    context.CancelCauseFunc
 	running sync.WaitGroup
-	grown   chan struct{} // receives when partitions were added
+	grown   chan struct{} // signals that partitions were added
 
 	watches int // guarded by source.feedMu
 }
 
-// openFeed returns the store's feed. The feed starts reading any partitions in from that it does not read yet.
+// openFeed returns the store's feed. If the feed does not read a partition yet, it starts at the given offset.
 func (s *source) openFeed(codec statestore.Readable, from changelogs) (*feed, error) {
 	s.feedMu.Lock()
 	defer s.feedMu.Unlock()

@@ -151,7 +151,7 @@ func (h *handler) committed(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// watched makes tasks commit early for a while.
+// watched serves the notice that tasks of this instance are being watched. Those tasks then commit early for a while.
 func (h *handler) watched(w http.ResponseWriter, r *http.Request) {
 	var tasks []assign.TaskID
 	if readJSON(w, r, &tasks) {
@@ -159,7 +159,7 @@ func (h *handler) watched(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// alive serves the liveness check of an instance that keeps standbys of this instance's tasks.
+// alive responds to a liveness check. The caller is an instance that keeps standbys of this instance's tasks.
 func (h *handler) alive(w http.ResponseWriter, r *http.Request) {
 	var q peer.Alive
 	if readJSON(w, r, &q) {

@@ -16,10 +16,10 @@ var ErrBehind = errors.New("the watch is so far behind that it may have missed d
 // sooner than the topic's delete.retention.ms after it was written, and leaves a gap in the offsets.
 type horizon struct {
 	next     changelogs
-	complete time.Time // the unread records were written after about this time
+	complete time.Time // approximate; all records that were written before this time have been read
 }
 
-// advance records the next records of a partition, and reports whether their offsets have a gap.
+// advance moves past the next records of a partition, and reports whether their offsets have a gap.
 func (h *horizon) advance(partition int32, records []*kgo.Record) (gap bool) {
 	from, end := h.next[partition], records[len(records)-1].Offset+1
 	h.next[partition] = end

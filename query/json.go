@@ -98,8 +98,8 @@ func (r JSONRows) Retention() time.Duration {
 // Serdes returns the names of the key and value encodings.
 func (r JSONRows) Serdes() string { return r.codec.Serdes() }
 
-// Get returns the row of which.Key. If several rows are selected, as with windows and sessions, it returns the last
-// one. ok is false if there is none.
+// Get returns the row of the selection's Key. If several rows are selected, as with windows and sessions, it returns
+// the last one. ok is false if there is none.
 func (r JSONRows) Get(ctx context.Context, which Selection, options ...Option) (row Row[JSONKey, jsontext.Value], ok bool, err error) {
 	if r.Kind() != statestore.KindKeyValue || !which.Key.OK {
 		for row, err := range r.Rows(ctx, which, append(options, Backward())...) {

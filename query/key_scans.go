@@ -14,9 +14,9 @@ import (
 // A keyScan is a scan of one key's windows or sessions on another instance. The scans of several callers share one
 // request.
 //
-// The response has one row for each scan that succeeded. The row's timestamp is the scan's index, and its value holds
-// the scan's rows in the usual wire format. A scan without a row is repeated in a request of its own: its result was
-// too long, it failed, or the other instance runs an older version.
+// The response has one row for each scan that succeeded. That row's timestamp is the scan's index in the request, and
+// its value holds the scan's result in the format of wire.go. The response omits a scan if the result was too long, if
+// the scan failed, or if the other instance runs an older version. Such a scan is repeated in a request of its own.
 type keyScan struct {
 	Partitions []int32
 	Key        []byte
@@ -27,8 +27,8 @@ type keyScan struct {
 }
 
 const (
-	maxSharedScan = 1 << 10  // limits key bytes plus number of partitions, to keep a request below maxRequestBytes
-	maxSharedRows = 16 << 10 // bytes of a scan's rows
+	maxSharedScan = 1 << 10  // limits a scan's key bytes plus its partition count, so that requests fit maxRequestBytes
+	maxSharedRows = 16 << 10 // limits the bytes of a scan's result
 )
 
 // scanAt starts a scan on another instance.

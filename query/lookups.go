@@ -25,7 +25,7 @@ type lookupQueue struct {
 	partition int32
 }
 
-// anyPartition marks the queue for keys that were not found in their home partition.
+// anyPartition marks the queue for keys that were not found in the partition that their hash selects.
 const anyPartition = -1
 
 // keyBytesAtOnce limits the key bytes of a request, to keep it below maxRequestBytes.

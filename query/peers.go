@@ -27,8 +27,8 @@ const (
 	watchedPath   = "/peers/watched"   // takes the tasks that are being watched
 )
 
-// nextHeader is set in the response to a rowsRequest with Watched. It holds, as JSON, the changelog offsets at which
-// the changes after the returned rows begin.
+// nextHeader is set in the response to a rowsRequest with Watched. It holds, as JSON, the changelog offsets from which
+// a watch must continue after the returned rows.
 const nextHeader = "Millrace-Next"
 
 // committedHeader holds the committed offset, in the response to a commitRequest with one input. Older versions do not
@@ -74,8 +74,8 @@ func peersOf(app *processor.App) peers {
 	return peers{self.Address, self.Peers}
 }
 
-// rows requests rows from the instance at addr. If next is not nil, it receives the changelog offsets at which the
-// changes after these rows begin.
+// rows requests rows from the instance at addr. If the map next is not nil, rows fills it with the changelog offsets
+// from which a watch must continue after these rows.
 func (p peers) rows(ctx context.Context, addr string, q rowsRequest, next changelogs) (statestore.RawRows, error) {
 	resp, err := p.post(ctx, addr, rowsPath, q)
 	if err != nil {

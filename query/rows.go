@@ -116,15 +116,15 @@ func (r Rows[K, V]) All(ctx context.Context, options ...Option) iter.Seq2[Row[K,
 	return r.Range(ctx, opt.None[K](), opt.None[K](), options...)
 }
 
-// Range yields the rows with keys between from and to, both included, in the order of All. An empty opt.V leaves that
+// Range yields the rows in a range of keys, both ends included, in the order of [Rows.All]. An empty opt.V leaves that
 // end open. If the encoding does not preserve key order, as with JSON and most structs, the error wraps
 // [state.ErrUnordered].
 func (r Rows[K, V]) Range(ctx context.Context, from, to opt.V[K], options ...Option) iter.Seq2[Row[K, V], error] {
 	return scan(ctx, r.source, options, r.between(from, to), r.decode)
 }
 
-// Watch yields the rows with keys between from and to, both included, and then every change to them, until ctx ends.
-// While a watch is open, the application commits early, so changes arrive promptly.
+// Watch yields the rows of [Rows.Range] and then every change to that range, until ctx ends. While a watch is open, the
+// application commits early, so changes arrive promptly.
 func (r Rows[K, V]) Watch(ctx context.Context, from, to opt.V[K], options ...Option) iter.Seq2[Change[K, V], error] {
 	return watch(ctx, r.source, options, r.between(from, to), r.decode)
 }

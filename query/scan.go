@@ -69,8 +69,8 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 	}
 }
 
-// ordered returns the selection with the store's key order applied. It fails if the key encoding cannot support the
-// selection's bounds.
+// ordered calls the function want, and adds the store's key order to the result. It fails if the key encoding does not
+// support the requested range or prefix.
 func (s *source) ordered(want func() (wanted, error), o *options) (wanted, error) {
 	w, err := want()
 	store, ok := s.codec.(interface{ KeyOrder() keyorder.Encoding })
@@ -137,8 +137,8 @@ func allOf(n int32) []int32 {
 	return all
 }
 
-// openParts starts a scan of the given partitions, local or remote. If next is not nil, it receives the changelog
-// offsets at which the changes after the scanned rows begin.
+// openParts starts a scan of the given partitions, local or remote. If the map next is not nil, openParts fills it with
+// the changelog offsets from which a watch must continue after the scanned rows.
 func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o *options, next changelogs) (statestore.RawRows, error) {
 	here, remote, err := s.locate(partitions, o)
 	if err != nil {
@@ -158,8 +158,8 @@ func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o 
 	return rows, nil
 }
 
-// otherPartitions lists the partitions to search for a key that is missing from its home partition. It waits until they
-// reflect the records of the After option.
+// otherPartitions lists the partitions to search for a key that is missing from home, the partition that its hash
+// selects. It first waits until those partitions reflect the records of the After option.
 func (s *source) otherPartitions(ctx context.Context, home, n int32, o *options) ([]int32, error) {
 	others := slices.DeleteFunc(allOf(n), func(p int32) bool {
 		if p == home || !o.here {

@@ -16,7 +16,7 @@ import (
 type sortedRows struct {
 	statestore.RawRows
 	sorter *keyorder.Sorter
-	held   []heldRow // by slot
+	held   []heldRow // indexed by the slot number that sorter gives a row
 	place  []byte
 	slot   int
 	err    error

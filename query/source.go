@@ -21,8 +21,8 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A source is the state that an instance needs to query one store. All handles of the store share it, so a program may
-// create a handle for each request.
+// A source is the state that an instance needs to query one store. All query handles of the store, such as [Rows],
+// share one source, so a program may create a handle for each request.
 type source struct {
 	app    *engine.App
 	peers  peers
@@ -34,11 +34,11 @@ type source struct {
 	sub      *plan.Sub
 	home     plan.Home
 	global   bool
-	shown    *plan.Shown     // nil: rows are shown as they are
+	shown    *plan.Shown     // selects the rows that queries return; nil: all, as they are stored
 	codec    statestore.Core // an empty store, used only to encode and decode rows
 	upgrades int             // number of upgrades of the store's value serde
 	path     []*plan.Sub     // the store's sub-topology and all that are upstream of it
-	hops     int             // the most topics that a record passes through on path
+	hops     int             // the maximum number of topics that a record passes on path
 
 	lookups *batcher[lookupQueue, lookup]
 	scans   *batcher[lookupQueue, keyScan]
@@ -51,8 +51,8 @@ type source struct {
 	feed   *feed // nil while nobody watches
 }
 
-// sourceOf finds a store by its definition, and also returns its codec. If the store is of another kind, the error
-// suggests the function named by right.
+// sourceOf returns the source of a store, and its codec. If the store is not an S, the source has an error. The string
+// right names the function of this package that the error suggests.
 func sourceOf[S statestore.Store](app *processor.App, def *plan.Store, right string) (s *source, codec S) {
 	if s = knownSource(app, def); s.err != nil {
 		return s, codec
@@ -126,7 +126,7 @@ func (s *source) part(partition int32) (*engine.Part, error) {
 	return s.app.Part(s.task(partition))
 }
 
-// partitions returns the store's partition count. sure is true if every key is known to be in its home partition.
+// partitions returns the store's partition count. The result sure says that every key is where homeOf expects it.
 func (s *source) partitions() (n int32, sure bool, err error) {
 	if s.global {
 		return 1, true, nil
@@ -155,8 +155,8 @@ type owners struct {
 	of   map[assign.TaskID]string
 }
 
-// owner returns the query address of a task's owner. here is the reason why this instance can't serve the task; it
-// becomes the error if no owner is known.
+// owner returns the query address of a task's owner. The argument here is the error that says why this instance can't
+// serve the task. If no owner is known, the result wraps that error.
 func (s *source) owner(id assign.TaskID, here error) (string, error) {
 	view := s.app.View()
 	known := s.owners.Load()
@@ -165,7 +165,7 @@ func (s *source) owner(id assign.TaskID, here error) (string, error) {
 		if view != nil {
 			for _, h := range view.Hosts {
 				if h.Queries == "" && s.app.Is(h) {
-					continue // its own tasks are starting, and need no address
+					continue // h is this instance, which needs no address to reach tasks that it is starting
 				}
 				for _, t := range h.Active {
 					known.of[t] = h.Queries

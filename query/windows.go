@@ -42,8 +42,8 @@ func (r WindowRows[K, V]) Get(ctx context.Context, key K, start time.Time, optio
 }
 
 // SessionRows queries a table of sessions. It is safe for concurrent use. A time range selects the sessions that
-// overlap it: those that end at from or later and start at to or earlier. The zero time leaves an end open. In the
-// method signatures, W is a [window.SessionKey] of K.
+// overlap it, both ends included; the zero time leaves an end open. In the method signatures, W is a
+// [window.SessionKey] of K.
 type SessionRows[K, V any] struct {
 	timedRows[K, window.SessionKey[K], V]
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// Instances send each other rows in this format, where the place is the row's key in the store, including any window:
+// Instances send each other rows in the following format. A row's place is its key in the store, including any window.
 //
 //	length of the place + 1, uvarint | place | length of the value, uvarint | value | timestamp, varint
 //
