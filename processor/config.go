@@ -31,7 +31,7 @@ type Config struct {
 	// 100 ms, sooner after a quiet period, and 1 s while nobody can see the effect; 30 s with [AtLeastOnce].
 	CommitInterval time.Duration
 	// Workers is the number of goroutines that run tasks (num.stream.threads). Default: GOMAXPROCS; under a light
-	// load the tasks of each sub-topology then share one worker, which saves requests and transactions.
+	// load, tasks that are connected by repartition topics then share one worker, which saves transactions.
 	Workers int
 	// OpenBytes is the size of the uncommitted state, over all stores, that triggers an early commit. Default: 64 MiB.
 	OpenBytes int64

@@ -149,6 +149,7 @@ func newApp(p *plan.Plan, cfg Config) *App {
 	a.globals = globalTables{app: a}
 	a.fetcher = fetcher{app: a, backpressure: newBackpressure()}
 	a.workers = workerPool{app: a, sharing: sharing{allowed: mayShare(p, &cfg)}}
+	a.workers.sharing.pipeline, a.workers.sharing.pipelines = findPipelines(p)
 	a.txns = transactions{app: a}
 	a.keys = keyChecks{env: e}
 	a.setup = topicSetup{env: e}

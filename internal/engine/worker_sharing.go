@@ -11,15 +11,46 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Under a light load, the tasks of each sub-topology share one worker; package load decides when. Sub-topologies stay
-// on separate workers as long as there are enough. So one does not hold up another, and an operator that coalesces
-// updates does not delay the commits of upstream operators.
+// Under a light load, tasks share a worker, and so a transaction. Package load decides when. The unit of sharing is a
+// pipeline: sub-topologies that are connected by repartition topics. Pipelines stay on separate workers as long as there
+// are enough, so that one does not hold up another.
 
-// sharing is the state of that decision.
+// sharing holds the decision whether tasks share workers.
 type sharing struct {
-	allowed bool
-	on      atomic.Bool // the judge's decision; written under App.mu
-	judge   load.Judge  // guarded by App.mu
+	allowed   bool
+	pipeline  map[*plan.Sub]int // the number of each sub-topology's pipeline
+	pipelines int
+	on        atomic.Bool // the judge's decision; written under App.mu
+	judge     load.Judge  // guarded by App.mu
+}
+
+// findPipelines numbers the pipelines of a plan from 0. A sub-topology with side effects may block for long, so it is a
+// pipeline of its own.
+func findPipelines(p *plan.Plan) (pipeline map[*plan.Sub]int, pipelines int) {
+	pipeline = map[*plan.Sub]int{}
+	var add func(s *plan.Sub)
+	add = func(s *plan.Sub) {
+		pipeline[s] = pipelines
+		for _, other := range p.Subs {
+			if _, found := pipeline[other]; !found && (feeds(s, other) || feeds(other, s)) && !s.HasSideEffects() && !other.HasSideEffects() {
+				add(other)
+			}
+		}
+	}
+	for _, s := range p.Subs {
+		if _, found := pipeline[s]; !found {
+			add(s)
+			pipelines++
+		}
+	}
+	return pipeline, pipelines
+}
+
+// feeds reports whether writer writes a repartition topic of reader.
+func feeds(writer, reader *plan.Sub) bool {
+	return slices.ContainsFunc(reader.Sources, func(source *plan.Node) bool {
+		return source.Internal && slices.ContainsFunc(writer.Nodes, func(n *plan.Node) bool { return n.Kind == plan.Sink && n.Topic == source.Topic })
+	})
 }
 
 // mayShare reports whether the tasks of a plan may ever share workers. Calls and retry waits would hold up all tasks of
@@ -31,15 +62,15 @@ func mayShare(p *plan.Plan, cfg *Config) bool {
 	return !slices.ContainsFunc(p.Subs, func(sub *plan.Sub) bool { return len(sub.Concurrent()) > 0 })
 }
 
-// sharedWorker returns the worker that the tasks of a sub-topology share.
+// sharedWorker returns the worker that the tasks of a sub-topology share with the rest of their pipeline.
 func (wp *workerPool) sharedWorker(sub *plan.Sub) *worker {
-	return wp.all[slices.Index(wp.app.plan.Subs, sub)%len(wp.all)]
+	return wp.all[wp.sharing.pipeline[sub]%len(wp.all)]
 }
 
 // inUse returns the number of workers among which the limits on uncommitted state are divided.
 func (wp *workerPool) inUse() int64 {
 	if wp.sharing.on.Load() {
-		return int64(min(len(wp.all), len(wp.app.plan.Subs)))
+		return int64(min(len(wp.all), wp.sharing.pipelines))
 	}
 	return int64(len(wp.all))
 }
@@ -60,7 +91,7 @@ func (wp *workerPool) judgeLoad(why string, event func(j *load.Judge)) {
 	case !changed:
 		return
 	case shared:
-		a.log.Info("the load is light: the tasks of each sub-topology share a worker")
+		a.log.Info("the load is light: connected tasks share a worker")
 	default:
 		a.log.Info("tasks are spread over all workers", "cause", why)
 	}
@@ -87,14 +118,15 @@ func (wp *workerPool) watchLoad() {
 	})
 }
 
-// hasTasksApart reports whether the tasks of any sub-topology have different home workers. The caller holds App.mu.
+// hasTasksApart reports whether the tasks of any pipeline have different home workers. The caller holds App.mu.
 func (wp *workerPool) hasTasksApart() bool {
-	homes := map[*plan.Sub]*worker{}
+	homes := map[int]*worker{}
 	for _, t := range wp.app.tasks.byID {
-		if home, ok := homes[t.sub]; ok && home != t.home {
+		pipeline := wp.sharing.pipeline[t.sub]
+		if home, ok := homes[pipeline]; ok && home != t.home {
 			return true
 		}
-		homes[t.sub] = t.home
+		homes[pipeline] = t.home
 	}
 	return false
 }

@@ -111,19 +111,19 @@ func TestTasksShareWorkersWhileTheLoadIsLight(t *testing.T) {
 				time.Sleep(time.Minute)
 				f.expectWorkers(t, "without records", 4)
 				f.flow(5*time.Second, "")
-				f.expectWorkers(t, "under a light load", 2)
+				f.expectWorkers(t, "under a light load", 1)
 				time.Sleep(time.Minute)
-				f.expectWorkers(t, "after a pause in the data", 2)
+				f.expectWorkers(t, "after a pause in the data", 1)
 				f.Pause()
 				f.flow(50*time.Millisecond, "")
 				time.Sleep(time.Second)
 				f.Resume()
 				time.Sleep(time.Second)
-				f.expectWorkers(t, "after Pause", 2)
+				f.expectWorkers(t, "after Pause", 1)
 				tt.load(f)
 				f.expectWorkers(t, "after the load", 4)
 				f.flow(6*time.Second, "")
-				f.expectWorkers(t, "under a light load again", 2)
+				f.expectWorkers(t, "under a light load again", 1)
 				if shared, spread := f.log.count("share a worker"), f.log.count(tt.cause); shared != 2 || spread != 1 {
 					t.Errorf("the log has %d sharings, and %q %d times", shared, tt.cause, spread)
 				}
@@ -166,11 +166,26 @@ func TestASharedWorkerHasTheOpenBytesOfAll(t *testing.T) {
 	}
 }
 
-func TestTheOnlyTasksOfTheirSubTopologiesStayAtHome(t *testing.T) {
+func TestASubTopologyWithSideEffectsKeepsAWorkerOfItsOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startTrickle(t, func(in texts) texts {
+			in.Foreach(func(processor.Record[string, string]) {})
+			return in
+		})
+		f.flow(5*time.Second, "")
+		f.expectWorkers(t, "under a light load", 2)
+	})
+}
+
+func TestTheOnlyTasksOfTheirPipelinesStayAtHome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := cluster(1)
-		a := app(t, c, countedTwice(t), log.into, func(cfg *engine.Config) { cfg.ShareWorkers = true })
+		c.Create("other", 1, nil)
+		a := app(t, c, defined(t, func(top *processor.Topology) {
+			kstream.From(top, plain("in")).To(plain("out"))
+			kstream.From(top, plain("other")).To(plain("out"))
+		}), log.into, func(cfg *engine.Config) { cfg.ShareWorkers = true })
 		for range 1000 {
 			fill(c, 1)
 			time.Sleep(5 * time.Millisecond)
@@ -234,7 +249,7 @@ func TestARecordThatFailsAgainAndAgainHoldsUpOnlyTheTasksOfItsHome(t *testing.T)
 			cfg.Workers, cfg.OnFailure, cfg.Guarantee = 8, engine.RestartTasks, engine.ExactlyOnce
 		})
 		f.flow(5*time.Second, "")
-		f.expectWorkers(t, "under a light load", 2)
+		f.expectWorkers(t, "under a light load", 1)
 		f.add(1, "poison")
 		f.flow(100*time.Millisecond, "")
 		f.expectWorkers(t, "while they wait for their restart,", 8)
@@ -269,7 +284,7 @@ func TestLongPunctuationsOfSharedTasksDoNotWaitForEachOther(t *testing.T) {
 			})
 		})
 		f.flow(59*time.Second, "")
-		f.expectWorkers(t, "before the punctuations", 2)
+		f.expectWorkers(t, "before the punctuations", 1)
 		f.flow(2*time.Second, "")
 		if f.expectWorkers(t, "after them", 4); late.Load() > 0 {
 			t.Errorf("%d punctuations have waited for more than the first", late.Load())
