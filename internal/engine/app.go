@@ -22,11 +22,11 @@ import (
 // An App is a running instance of a plan. Its methods may be called concurrently.
 type App struct {
 	env
-	// Sources belongs to package query, which keeps here the state that all handles of a store share.
+	// Sources is used only by package query. It holds the state that all query handles of a store share.
 	Sources sync.Map
 
 	life     *lifecycle
-	stopHard context.CancelCauseFunc // ends env.hard
+	stopHard context.CancelCauseFunc // cancels env.hard, which stops everything without a commit
 	closeReq chan struct{}           // closed to request a graceful close
 	reqOnce  sync.Once
 	joined   chan struct{} // closed once member and the workers are set
@@ -90,7 +90,7 @@ func Start(ctx context.Context, p *plan.Plan, cfg Config) (*App, error) {
 		return nil, err
 	}
 	a := newApp(p, cfg)
-	cfg, log := a.cfg, a.log // with the defaults that follow from the memory limit
+	cfg, log := a.cfg, a.log // newApp has added the defaults that follow from the memory limit
 	var err error
 	if a.dir, err = taskstore.OpenDir(cfg.Stores.Dir(), p.App); err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ var errClosing = errors.New("the application is closed")
 
 // fail ends the App with an error. Only the first error is kept.
 func (a *App) fail(err error) {
-	if kafkaio.UnknownTopic(err) && a.hard.Err() == nil { // explain contacts a broker, and the caller must not wait for that
+	if kafkaio.UnknownTopic(err) && a.hard.Err() == nil { // explain contacts a broker, so it runs in the background
 		a.wg.Go(func() { a.failNow(a.setup.explain(a.hard, err)) })
 		return
 	}
@@ -310,7 +310,7 @@ func (a *App) shutDown() {
 	close(a.done)
 }
 
-// onReachability records whether any broker is reachable (cause is nil), and logs each change.
+// onReachability logs when the brokers become unreachable or reachable again. cause is nil if any is reachable.
 func (a *App) onReachability(cause error) {
 	a.mu.Lock()
 	changed := a.unreachable != (cause != nil)

@@ -15,19 +15,19 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// An env holds what all parts of an App share. A part that needs nothing else has no reference to the App.
+// An env holds what all components of an App share. A component that needs nothing else has no reference to the App.
 type env struct {
 	plan *plan.Plan
 	cfg  Config
 	log  *slog.Logger
-	// hard ends when everything must stop at once, without a commit.
+	// hard is cancelled when everything must stop at once, without a commit.
 	hard    context.Context
 	cluster kafkaio.Cluster
 	dir     *taskstore.Dir
 	stores  taskstore.Env
 	// topics is nil until the topics are set up. After that the watcher replaces it, under App.mu.
 	topics      atomic.Pointer[topics.Set]
-	fingerprint int64 // of the fields of the stored types: see topicSetup.checkLostLayout
+	fingerprint int64 // a hash of the fields of the stored types: see topicSetup.checkLostLayout
 	began       time.Time
 	throttle    throttle
 	stats       stats
@@ -51,10 +51,10 @@ type stats struct {
 	snapshotBytes   atomic.Int64
 }
 
-// uptime returns the ms since Start. It is the clock of package order.
+// uptime returns the ms since Start. Package order gets its arrival times from this clock.
 func (e *env) uptime() int64 { return time.Since(e.began).Milliseconds() }
 
-// countTasks returns the number of tasks, across all instances, of the sub-topologies that match.
+// countTasks returns the number of tasks, across all instances, of the sub-topologies that the function match accepts.
 func (e *env) countTasks(match func(*plan.Sub) bool) int {
 	tasks := 0
 	for _, s := range e.plan.Subs {
@@ -80,8 +80,8 @@ func (e *env) maxRecord(topic string) int {
 	return kafkaio.DefaultMaxRecordBytes
 }
 
-// output returns an output that writes to d through the current producer. It rejects records that are too large for the
-// topic.
+// output returns a function that appends records for d to the current producer. It rejects records that are too large
+// for the topic.
 func (e *env) output(producer func() kafkaio.Producer, d *kafkaio.Dest) plan.Output {
 	limit := e.maxRecord(d.Topic)
 	return d.InBursts(limit, func(key, value []byte, timestamp int64, headers []plan.Header) error {

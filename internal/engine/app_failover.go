@@ -10,10 +10,10 @@ import (
 	"github.com/millrace/millrace/internal/engine/assign"
 )
 
-// An instance monitors the instances that run the tasks of its standbys. If the process of one dies, the monitoring
-// instance removes it from the group, so that its tasks move without waiting for the session timeout.
+// An instance that keeps a standby replica of a task monitors the instance that runs the task. If the monitored process
+// dies, the monitoring instance removes it from the group, so that its tasks move before the session timeout.
 //
-// A false alarm would take tasks from a process that still trusts its session. Failover therefore requires
+// After a false alarm, the removed process would keep running its tasks for a while. Failover therefore requires
 // exactly-once, where the group rejects the commits of a removed member.
 
 // addressesToWatch returns the query addresses of the instances that run a task with a standby here.

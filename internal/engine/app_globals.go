@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// globalTables are the global tables of an instance.
+// globalTables are an instance's global tables: stores that hold all partitions of a topic on every instance.
 type globalTables struct {
 	app *App
 	all []*globalTable // appended to under App.mu, before any task starts

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A join must see all rows of a global table that were written before the joined record. So the record waits for a
-// round of the table that began after the record was known to exist. One round clears an input up to its end offset, so
-// a backlog waits only once.
+// A join must see all rows of a global table that were written before the joined record. The table is updated in
+// rounds, each of which reads its topic to the end. So a record waits for a round that began after the record was known
+// to be on the broker. One round releases an input up to its end offset, so a backlog waits only once.
 
 // A gate holds back the fetched records of one input until a global table is up to date for them.
 type gate struct {
@@ -24,7 +24,7 @@ func (in *inputState) isGated() bool {
 	return slices.ContainsFunc(in.gates, func(g gate) bool { return in.queue.firstEnd() > g.cleared.Load() })
 }
 
-// requestRounds wakes the global tables that the records before offset next wait for.
+// requestRounds wakes the global tables that hold back any of the input's records before the given offset.
 func (in *inputState) requestRounds(next int64) {
 	for _, g := range in.gates {
 		if next > g.cleared.Load() {
@@ -50,7 +50,8 @@ func (gs *globalTables) gatesOf(sub *plan.Sub) (gates []gate) {
 	return gates
 }
 
-// beginRound notes which records exist before a round of g. The function that it returns lets tasks process them.
+// beginRound notes which input records exist before a round of g. The returned function is called after the round, and
+// lets the tasks process these records.
 func (gs *globalTables) beginRound(g *globalTable) (done func()) {
 	due := gs.clearances(g)
 	return func() {

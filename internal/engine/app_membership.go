@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/standby"
 )
 
-// balancing returns the hooks by which this instance takes part in task assignment.
+// balancing returns the callbacks by which this instance takes part in task assignment.
 func (a *App) balancing(subs []assign.Sub) kafkaio.Balancing {
 	return kafkaio.Balancing{Subs: subs, Data: a.memberData, Gone: a.txns.fence, Config: assign.Config{
 		Replicas: a.cfg.Standbys, Warmups: max(a.cfg.Warmups, 0), AcceptableLag: a.cfg.AcceptableLag,
@@ -27,8 +27,9 @@ func (a *App) Instance() string { return cmp.Or(a.cfg.Instance, a.dir.Instance) 
 // Is reports whether a host in the View has this instance's id.
 func (a *App) Is(h assign.Host) bool { return h.Instance == a.Instance() }
 
-// memberData returns the data that the instance sends when it joins: its addresses, and the positions of its copies of
-// task state. The leader gives an orphaned task to the instance with the most recent copy.
+// memberData returns the data that the instance sends when it joins: its addresses, and how far its local copies of
+// task state have read their changelogs. The leader gives a task without an owner to the instance with the most recent
+// copy.
 func (a *App) memberData() assign.Data {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -37,7 +38,7 @@ func (a *App) memberData() assign.Data {
 		Capacity: int32(len(a.workers.all)), Standbys: true, Hops: true,
 	}
 	standbys := a.standbys.Progress()
-	// position is how far the standby or the dormant state of a task is; -1: not known.
+	// position returns the changelog position of a task's standby replica or closed stores, or -1 if it is not known.
 	position := func(id assign.TaskID) int64 {
 		if p, ok := standbys[id]; ok && p.Position >= 0 {
 			return p.Position
@@ -61,7 +62,7 @@ func (a *App) memberData() assign.Data {
 			d.Copies = append(d.Copies, assign.Copy{Task: t.id, Role: assign.Active, Position: at})
 		}
 	}
-	for id := range standbys { // if the task is also listed as Active, that first entry counts
+	for id := range standbys { // if a task is also listed as Active above, the leader uses that entry
 		d.Copies = append(d.Copies, assign.Copy{Task: id, Role: assign.Standby, Position: position(id)})
 	}
 	return d

@@ -24,7 +24,7 @@ const DefaultMemoryLimit = 512 << 20
 //	1/16  records in flight to the brokers
 //	1/16  the result of one fetch
 //
-// Restoring tasks have no queues yet, so their reads (two chunks each) use the queues' share.
+// A task that is restoring its stores has no queues yet, so its changelog reads use the queues' share.
 const (
 	minQueueBytes    = 32 << 10
 	minInFlightBytes = 256 << 10
@@ -60,7 +60,7 @@ type memory struct {
 	openings    int   // how many tasks may open their stores at a time
 	openingRead int64 // the size of one changelog read of such a task
 
-	ordering atomic.Pointer[order.Space] // part of the queues' share; nil until the topics are known
+	ordering atomic.Pointer[order.Space] // for sorting repartitioned records; nil until the topics are known
 
 	queued  atomic.Int64 // bytes fetched and not yet processed
 	waited  atomic.Bool  // a worker is waiting for memory
@@ -87,16 +87,16 @@ func newMemory(cfg *Config) *memory {
 	return m
 }
 
-// configureBackend gives the backend its share of the budget. It needs the total number of tasks, since all of them may
-// be assigned here.
+// configureBackend gives the backend its share of the budget. It counts all tasks of the application, since all of them
+// may be assigned here.
 func (m *memory) configureBackend() {
 	if b, ok := m.cfg.Stores.(statestore.Budgeted); ok && m.own {
 		b.UseBudget(m.budget, max(1, m.countTasks(func(s *plan.Sub) bool { return len(s.Stores) > 0 })))
 	}
 }
 
-// full reports whether processing must stop. If so, workerPool.wakeWaiting wakes the worker later. waited is set before
-// the second check, so that the wake-up cannot be missed.
+// full reports whether processing must stop. If so, workerPool.wakeWaiting wakes the worker later. full checks the
+// budget again after it has set m.waited, so that the wake-up cannot be missed.
 func (m *memory) full() bool {
 	if !m.budget.Full() {
 		return false
@@ -114,8 +114,8 @@ func (m *memory) full() bool {
 // logInterval is the minimum time between repetitions of a warning about memory or watermarks.
 const logInterval = time.Minute
 
-// A rateLimit lets several goroutines do something at most once per interval. at is the last time, in ns since the Unix
-// epoch.
+// A rateLimit lets several goroutines do something at most once per interval. The field at is when that was last done,
+// in ns since the Unix epoch.
 type rateLimit struct{ at atomic.Int64 }
 
 // due reports whether the caller may act now, and if so records that it does.
@@ -143,8 +143,8 @@ func (m *memory) orderingBytes() (memory, disk int64) {
 	return 0, 0
 }
 
-// warnOfLargeBatches is called after b was queued. Each input needs a whole batch to make progress, so no limit bounds
-// the sum of these batches.
+// warnOfLargeBatches warns if the queues hold far more than their share, after b was queued. That cannot be prevented,
+// because each input needs at least one whole batch to make progress.
 func (m *memory) warnOfLargeBatches(b kafkaio.Batch) {
 	if queued := m.queued.Load(); queued > m.limit/2 && m.overrunLog.due(time.Now(), logInterval) {
 		m.log.Warn("fetched records take more than half of the memory limit, since each partition's batch is decompressed whole: have producers write smaller batches, or allow for the memory",
@@ -152,16 +152,17 @@ func (m *memory) warnOfLargeBatches(b kafkaio.Batch) {
 	}
 }
 
-// queueBytes returns the size at which the queue of one input is full, for a task with that many inputs. Up to
-// sharingInputs inputs share Config.QueueBytes. Together they stay within half of the share that the task would have if
-// all tasks ran here. The other half is for the last fetch.
+// queueBytes returns the size at which the queue of one input is full, given the task's number of inputs. The inputs
+// divide Config.QueueBytes among themselves. Together they also stay within half of the task's part of queueShare,
+// because one more fetch may arrive when they are full.
 func (m *memory) queueBytes(inputs int) int64 {
 	tasks := m.countTasks(func(*plan.Sub) bool { return true })
 	share := m.queueShare() / int64(max(tasks, 1))
 	return min(m.cfg.QueueBytes/int64(min(inputs, sharingInputs)), max(share, minQueueBytes)/2/int64(inputs))
 }
 
-// sharingInputs caps the division of Config.QueueBytes: smaller queues would run dry during a round trip to the broker.
+// sharingInputs is the most parts into which Config.QueueBytes is divided. Smaller queues would run empty during a
+// round trip to the broker.
 const sharingInputs = 4
 
 // partitionMemory returns how much one fetch may return for a partition: the size of the smallest queue.
@@ -225,13 +226,13 @@ func (m *memory) spaceFor(known *topics.Set) *order.Space {
 			queues += int64(known.Tasks[w.Sub].Partitions) * int64(known.Topics[h.Topic].Partitions)
 		}
 	}
-	share := m.queueShare() / 4 // one quarter for chunks that may spill, another for the two per queue that cannot
+	share := m.queueShare() / 4 // the limit for chunks that can spill; each queue's first and last take another quarter
 	chunk := uint(min(max(share/2/queues, minChunk), maxChunk))
 	return &order.Space{Limit: share, Chunk: 1 << (bits.Len(chunk) - 1), Dir: m.dir.Path}
 }
 
-// combineBytes returns the memory for one sink that combines records, in one task. Such sinks replace most of the
-// records that would be buffered to restore event-time order, so together they get as much memory as those.
+// combineBytes returns the memory for one sink, in one task, that aggregates records before their repartition topic.
+// Such sinks leave few records to be sorted afterwards, so together they get as much memory as the sorting does.
 func (m *memory) combineBytes(known *topics.Set) int64 {
 	sinks := int64(0)
 	for _, h := range m.plan.Hops {

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// ErrOlderInstances reports that the group has instances of a release without ordered repartition topics. If one of
-// them took over a task that reads such a topic, it would process records twice.
+// ErrOlderInstances reports that the group has instances of an old release, which does not sort repartition topics by
+// event time. If one of them took over a task that reads such a topic, it would process records twice.
 var ErrOlderInstances = errors.New("instances of an older release of Millrace are running, which do not preserve event-time order across repartition topics")
 
 // awaitOlderInstances waits until the group has no member of such a release. A killed member leaves when its session

@@ -2,9 +2,9 @@
 
 package engine
 
-// Pause stops this instance's tasks from processing records and timers until [App.Resume]. The tasks stay assigned, are
-// still restored and committed, and fetch until their queues are full. Each worker finishes its current slice of at
-// most 512 records.
+// Pause stops this instance's tasks from processing records and timers until [App.Resume]. Each worker may first
+// process up to 512 more records. The tasks stay assigned, are still restored and committed, and fetch until their
+// queues are full.
 func (a *App) Pause() {
 	if !a.paused.Swap(true) {
 		a.log.Info("paused: nothing is processed until it is resumed")

@@ -36,8 +36,8 @@ type Progress struct {
 	Moves int64
 	// Workers is the number of workers that currently have tasks.
 	Workers int
-	// Watched is the number of other instances whose death this one would detect before their session timeout, because
-	// it keeps standbys of their tasks and can reach them. Failovers counts the deaths that it has detected.
+	// Watched is the number of other instances that this one monitors, to detect a crash before the session timeout.
+	// Failovers counts the crashes that it has detected.
 	Watched, Failovers int64
 	// RegistryFailures counts the requests to a schema registry that got no response.
 	RegistryFailures int64
@@ -57,7 +57,7 @@ type Progress struct {
 	Steps []task.StepTime
 	// Globals lists the partitions of the global tables' topics. They have no committed offsets.
 	Globals []InputProgress
-	// Watermarks lists the watermarks of ordered repartition topics, while records on this instance wait for them.
+	// Watermarks lists the repartition topics whose records wait on this instance to be processed in event-time order.
 	Watermarks []WatermarkProgress
 	// TakeOver is the progress of a migration from Kafka Streams.
 	TakeOver takeover.Progress
@@ -69,19 +69,19 @@ type TaskProgress struct {
 	Running bool
 	Records int64 // processed since it was assigned
 	Inputs  []InputProgress
-	// Restored and ToRestore are the changelog offsets that the task's restore has read, and must read in total.
+	// Restored is how many changelog offsets the task's restore has read, out of ToRestore.
 	Restored, ToRestore int64
 	// RestoreLeft estimates the remaining time of the restore. It is 0 if the restore is over or has read nothing yet.
 	RestoreLeft time.Duration
 	// StreamTime is the highest record timestamp seen, in ms since the Unix epoch, or NoTime before the first record.
 	StreamTime int64
 	// Watermarks holds the event time of each operator that closes windows or holds results back, in ms since the Unix
-	// epoch. In a partition without records it advances only when results fall due.
+	// epoch. While the task's partition gets no records, an operator's time advances only when its results are due.
 	Watermarks map[string]int64
 	// Dropped counts the dropped records, by operator and reason. The map is immutable.
 	Dropped map[task.Drop]int64
-	// LateTaken counts, by operator, the records that were too late for its windows and that Late passed to other
-	// operators. The map is immutable.
+	// LateTaken counts, by operator, the late records that were routed to a Late stream instead of being dropped. The
+	// map is immutable.
 	LateTaken map[string]int64
 	// Retries holds the counts of each operator whose policy is RetryLater.
 	Retries map[string]task.RetryCounts
@@ -90,11 +90,11 @@ type TaskProgress struct {
 	StateDirty, StateCached int64
 	// StateDisk is the stores' size on disk in bytes, measured every 30 s. It is 0 for in-memory stores.
 	StateDisk int64
-	// SpilledBuffers is the number of Suppress and EmitEvery buffers whose emit order no longer fits in memory, as of
-	// the last commit.
+	// SpilledBuffers is the number of Suppress and EmitEvery buffers whose index no longer fits in memory, as of the
+	// last commit.
 	SpilledBuffers int64
-	// Portions is above 0 while the task emits many rows that fell due at once, and its input waits. It counts the
-	// chunks emitted so far.
+	// Portions is above 0 while the task emits a large set of results in chunks, during which its input waits. It
+	// counts the chunks emitted so far.
 	Portions int64
 	// StateMisses counts the lookups of keys that were not in memory, as of the last commit.
 	StateMisses statestore.Misses
@@ -223,8 +223,7 @@ func sinceNow() func() time.Duration {
 type StandbyProgress struct {
 	ID     assign.TaskID
 	WarmUp bool // the task moves here once the replica has caught up
-	// Position and End are the next offsets and the end offsets of the task's changelogs, each summed. -1: not known
-	// yet.
+	// Position and End are the offsets read and the end offsets, summed over the task's changelogs; -1 if unknown.
 	Position, End int64
 }
 

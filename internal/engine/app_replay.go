@@ -18,15 +18,16 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A dead letter is replayed at most once, however often a replay is requested. The transaction with its results also
-// writes a marker to the application's replay topic, keyed by the dead letter's topic, partition and offset.
+// A dead letter is a failed record that was written to a dead-letter topic. It is replayed (processed again) at most
+// once, however often that is requested. To ensure this, the transaction with the replay's results also writes a marker
+// to the application's replay topic. The marker's key is the dead letter's topic, partition and offset.
 
 var (
 	// ErrReplayed reports that a dead letter was already replayed.
 	ErrReplayed = errors.New("the dead letter was replayed already")
 	// ErrNoReplay reports that a dead letter cannot be replayed. The wrapping error has the reason.
 	ErrNoReplay = task.ErrNoReplay
-	// errReplayFails restarts the worker's tasks instead of ending the application.
+	// errReplayFails marks a failure that restarts the worker's tasks, and does not end the application.
 	errReplayFails = errors.New("the dead letter has failed again")
 )
 
@@ -72,7 +73,7 @@ func (a *App) Replay(ctx context.Context, at kafkaio.Partition, offset int64) er
 	t.betweenRecords(func(w *worker) { result <- w.replay(t, letter, name) })
 	select {
 	case err = <-result:
-	case <-a.done: // a stopping worker does not run its last messages
+	case <-a.done: // a stopping worker may never run the function
 		err = &ElsewhereError{Task: t.id}
 	case <-ctx.Done():
 		err = context.Cause(ctx)
@@ -83,8 +84,8 @@ func (a *App) Replay(ctx context.Context, at kafkaio.Partition, offset int64) er
 	return a.replays.await(ctx, t, name)
 }
 
-// betweenRecords runs fn on the worker when the task can take a record, or has ended. That excludes the time between a
-// commit's hooks and its freeze, and between the chunks of an unfinished task.
+// betweenRecords runs fn on the task's worker. It defers fn while the task is preparing a commit, or is still emitting
+// the results of an earlier record.
 func (t *assignedTask) betweenRecords(fn func(*worker)) {
 	t.do(func(w *worker) {
 		if t.started && !t.leaving && !t.discarded && (t.task.Sealing() || t.task.Unfinished()) {
@@ -95,7 +96,7 @@ func (t *assignedTask) betweenRecords(fn func(*worker)) {
 	})
 }
 
-// retryWaiting submits the functions that betweenRecords has deferred again.
+// retryWaiting resubmits the functions that betweenRecords has deferred.
 func (t *assignedTask) retryWaiting() {
 	for _, fn := range t.waiting {
 		t.betweenRecords(fn)
@@ -135,8 +136,8 @@ func (r *replays) readLetter(ctx context.Context, at kafkaio.Partition, offset i
 	return l, nil
 }
 
-// taskOf returns the task that a dead letter came from. For a record that the broker rejected, only the writing
-// operator is known, so partition 0 of its sub-topology is used.
+// taskOf returns the task that a dead letter came from. The letter of a result that the broker rejected names only the
+// operator that wrote it. taskOf then returns task 0 of that operator's sub-topology.
 func (r *replays) taskOf(l task.Letter) assign.TaskID {
 	if sub := r.topics.Load().Subs[l.From.Topic]; sub != nil && l.Record.Offset >= 0 {
 		return assign.TaskID{Sub: sub.Name, Partition: l.From.Num}

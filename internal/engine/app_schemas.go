@@ -12,9 +12,10 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// Schemas are fetched before a batch is processed. While a registry is unavailable, only the tasks that need it wait,
-// and they are committed and released as usual. If a schema turns out to be missing in the middle of a record, for
-// example that of a stored row, the worker's tasks restart from their last commit.
+// A task fetches the schemas of a batch from the schema registry before it processes the batch. While a registry is
+// unavailable, only the tasks that need it wait, and they can still commit and move. A task may also find that it lacks
+// a schema in the middle of a record, for example for a stored row. The worker's tasks then restart from their last
+// commit.
 
 // schemaRetry is the time between two requests to a registry that is unavailable.
 const schemaRetry = 500 * time.Millisecond
@@ -44,7 +45,7 @@ func (r *registries) close() {
 	}
 }
 
-// fetchSchemas fetches the schemas of the records offered from a topic. If that fails, it suspends the task for
+// fetchSchemas fetches the schemas for the task's current batch of a topic. If that fails, it suspends the task for
 // schemaRetry.
 func (t *assignedTask) fetchSchemas(topic string) {
 	a := t.app

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// stallAfter is how long a commit may be overdue. It exceeds the delay that a broker failure causes.
+	// stallAfter is how long a commit may be overdue before its task counts as stalled. It exceeds the delay that a
+	// broker failure causes.
 	stallAfter         = 15 * time.Second
 	stallCheckInterval = 2 * time.Second
 	stallLogInterval   = time.Minute
@@ -21,7 +22,7 @@ const (
 // A Stall is a period in which tasks have input but do not commit.
 type Stall struct {
 	Tasks int           // the number of stalled tasks
-	Task  assign.TaskID // the task with the highest Cause
+	Task  assign.TaskID // the stalled task whose StallCause has the highest value
 	Since time.Time     // when that task stalled
 	Cause StallCause
 }
@@ -31,7 +32,7 @@ func (s *Stall) String() string {
 	return fmt.Sprintf("task %s has input and has committed nothing for %s: %s", s.Task, time.Since(s.Since).Round(time.Second), s.Cause)
 }
 
-// A StallCause is the reason why a task is stalled. A higher cause in one task may explain lower ones in others.
+// A StallCause is the reason why a task is stalled. A task with a higher value may be what stalls the other tasks.
 type StallCause int
 
 // The causes of a stall.
@@ -59,10 +60,10 @@ type activity struct {
 
 	// Owned by the stallDetector.
 	seen  int64     // the last value of commits
-	since time.Time // the first check that found work after that commit; zero: none did
+	since time.Time // when check first found new work after the last commit; zero: not yet
 }
 
-// committed records the end of a commit. more reports whether the task has new uncommitted work.
+// committed records the end of a commit. The argument more is true if the task has new uncommitted work.
 func (v *activity) committed(more bool) {
 	v.committing.Store(false)
 	v.uncommitted.Store(more)
@@ -98,8 +99,8 @@ type stallDetector struct {
 // Stall returns the current stall, or nil.
 func (a *App) Stall() *Stall { return a.stalls.current.Load() }
 
-// run keeps current up to date and logs stalls. Retries and calls within their configured limits do not count as a
-// stall, nor does throttling by a quota.
+// run keeps d.current up to date and logs stalls. Retries and asynchronous calls do not count as a stall while they
+// stay within their configured time limits. Neither does throttling by a broker quota.
 func (d *stallDetector) run(ctx context.Context) {
 	a := d.app
 	defer d.current.Store(nil)

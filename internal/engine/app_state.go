@@ -35,7 +35,7 @@ func (s State) String() string {
 	return names[s]
 }
 
-// lifecycle holds the State and passes its changes to the listener, in order, on the goroutine of run.
+// lifecycle holds the State. Its method run passes each change of the State to the listener, in order.
 type lifecycle struct {
 	listener func(State)
 

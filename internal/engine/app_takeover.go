@@ -8,11 +8,10 @@ import (
 	"github.com/millrace/millrace/internal/engine/takeover"
 )
 
-// takeOver migrates the application from Kafka Streams, if that ran it before, and returns when the migration is
-// complete.
+// takeOver migrates an application that has run on Kafka Streams so far, and returns when the migration is complete.
 func (a *App) takeOver(ctx context.Context) error {
 	c, ok := a.cluster.(takeover.Cluster)
-	if !ok { // an in-memory cluster has no other clients
+	if !ok { // the in-memory cluster of tests, which Kafka Streams cannot have used
 		return nil
 	}
 	return takeover.Run(ctx, takeover.Config{

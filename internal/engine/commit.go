@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A commit is the work of a worker's tasks since their previous commit, while it is in flight.
+// A commit holds the work that a worker's tasks have done since their previous commit, while it is being committed.
 type commit struct {
 	producer kafkaio.Producer
 	txn      kafkaio.TransactionalProducer // producer under exactly-once, else nil
@@ -22,7 +22,7 @@ type commit struct {
 	logs     []kafkaio.Partition // changelog partitions that were appended to
 	trims    []trimInfo          // for the changelogs whose rows expire
 	began    time.Time
-	acked    chan error // capacity 1: the result of the producer's barrier
+	acked    chan error // capacity 1: receives nil once all records are acknowledged, or the producer's error
 	epochs   map[kafkaio.Partition]kafkaio.Position
 }
 
@@ -36,8 +36,8 @@ func (c *commit) has(t *assignedTask) bool {
 	return c != nil && slices.ContainsFunc(c.parts, func(p commitPart) bool { return p.task == t })
 }
 
-// commitIfDue commits all tasks if their commit is due or too much state is uncommitted. Otherwise it commits only
-// the tasks that queries or watermarks wait for. idle reports that the worker has nothing else to do.
+// commitIfDue commits all tasks if their commit is due or too much state is uncommitted. Otherwise it commits only the
+// tasks that a query or a downstream task waits for. The argument idle is true if the worker has no records.
 func (w *worker) commitIfDue(now time.Time, idle bool) {
 	w.commitCalling()
 	demanded := w.dueByDemand(now)
@@ -62,10 +62,10 @@ func (w *worker) commitIfDue(now time.Time, idle bool) {
 	}
 }
 
-// startCommit freezes the tasks' write buffers, appends them to the changelogs, and leaves the rest to the committer.
-// Processing continues in new write buffers. A transaction holds the records of all tasks of the worker, so under
-// exactly-once the commit covers every task with work. Tasks that wait for calls are committed later: see
-// commit_calls.go.
+// startCommit freezes the write buffers, which hold the stores' uncommitted changes, and appends them to the
+// changelogs. The committer goroutine does the rest, while processing continues in new write buffers. Under
+// exactly-once the commit covers every task with work, because they all write into one transaction. Tasks that wait for
+// asynchronous calls are committed later: see commit_calls.go.
 func (w *worker) startCommit(tasks []*assignedTask) {
 	if w.out.txn != nil {
 		tasks = w.touched()
@@ -137,12 +137,12 @@ func (w *worker) freeze(c *commit, t *assignedTask) error {
 	return nil
 }
 
-// finishCommit applies a completed commit to the backing stores, and releases the tasks that were waiting for it to
-// leave.
+// finishCommit applies a completed commit to the backing stores (the databases behind the write buffers). It then
+// releases the tasks that are leaving this instance and were waiting only for this commit.
 func (w *worker) finishCommit(c *commit, err error) {
 	w.inFlight = nil
 	defer w.app.workers.wakeWaiting()
-	if c.producer != w.out.producer { // its tasks were dropped: see worker.renew
+	if c.producer != w.out.producer { // the commit's tasks have ended or restarted: see worker.renew
 		return
 	}
 	if w.failure != nil {
@@ -179,7 +179,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	t := p.task
 	err := t.task.Commit(p.frozen, func(core statestore.Core) statestore.Header {
 		st := t.stores.Of(core)
-		if last := st.Changelog.Last(); last >= 0 { // lower than before if the log was truncated
+		if last := st.Changelog.Last(); last >= 0 { // the position can go back if the log was truncated
 			st.Header.Position = last + 1
 			if st.SentSum != 0 {
 				st.Header.LastOffset, st.Header.LastSum = last, st.SentSum

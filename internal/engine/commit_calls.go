@@ -17,11 +17,11 @@ import (
 // tasks of the worker commit together, after the last call.
 
 const (
-	// Goroutines sit idle while a commit waits for the last calls. To limit that loss, a task with a backlog then works
-	// workAfterWait times as long as it waited before it commits again, up to maxWorkTime.
+	// An operator's goroutines sit idle while a commit waits for the last calls. To limit that loss, a task with a
+	// backlog postpones its next commit by workAfterWait times the wait, and by at most maxWorkTime.
 	workAfterWait = 10
 	maxWorkTime   = 10 * time.Second
-	// longWait is the wait for calls from which a warning is logged.
+	// longWait is how long a commit may wait for calls before a warning is logged.
 	longWait = 10 * time.Second
 )
 
@@ -57,8 +57,8 @@ func (w *worker) commitCalling() {
 	}
 }
 
-// withoutCalls returns the tasks that can be frozen now. The others stop taking records, unless their commit is
-// postponed.
+// withoutCalls returns the tasks that can be committed now, because they have no call in flight. The other tasks stop
+// taking records, unless their commit is postponed.
 func (w *worker) withoutCalls(tasks []*assignedTask, now time.Time) ([]*assignedTask, error) {
 	underPressure := w.dirty >= w.openBytes() || w.shouldCommitEarly()
 	urgent := func(t *assignedTask) bool {
@@ -101,7 +101,7 @@ func (t *assignedTask) beginFreeze(now time.Time) error {
 	return t.task.BeginSeal()
 }
 
-// resumeCalls lets a task take records again after its freeze.
+// resumeCalls lets a task take records again once its commit has begun.
 func (t *assignedTask) resumeCalls(now time.Time) {
 	waited := now.Sub(t.freezeBegan)
 	if waited >= longWait {
@@ -112,8 +112,8 @@ func (t *assignedTask) resumeCalls(now time.Time) {
 	t.retryWaiting()
 }
 
-// maxCallTime returns how long all attempts for one record may take in n, including the waits between them. It returns
-// 0 if n has no timeout.
+// maxCallTime returns how long all attempts for one record may take in the operator n, including the waits between
+// them. It returns 0 if the operator has no timeout.
 func maxCallTime(n *plan.Node, policies *plan.Policies) time.Duration {
 	if n.Calls == nil || n.Calls.Timeout == 0 {
 		return 0

@@ -9,17 +9,17 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A draining store (plan.Store.Drains) buffers records and deletes each one when it emits the result. Without a
-// transaction, the parts of a commit reach the brokers in any order. If the deletion arrived before the result, a crash
-// would lose the record. So the changelog of such a store is appended only after all earlier records are acknowledged.
-// The worker waits for that once per commit in which the store has changed.
+// A draining store (plan.Store.Drains) holds records until their results are emitted, and then deletes them. Without a
+// transaction, results and changelog records reach the brokers in any order. If a deletion arrived before its result, a
+// crash would lose the record. So a commit waits until all earlier records are acknowledged before it appends the
+// changes of such a store.
 
 func (t *assignedTask) drains(l task.SealedLayer) bool {
 	return slices.ContainsFunc(t.sub.Stores, func(def *plan.Store) bool { return def.Drains && def.Name == l.Store.Name() })
 }
 
-// drainsLast moves the write buffers of draining stores to the end, in reverse topology order, because one such store
-// may drain into a later one.
+// drainsLast moves the changes of draining stores to the end of the list. It puts downstream stores first, because one
+// draining store may emit into another.
 func (t *assignedTask) drainsLast(layers []task.SealedLayer) []task.SealedLayer {
 	ordered := slices.DeleteFunc(slices.Clone(layers), t.drains)
 	for _, l := range slices.Backward(layers) {

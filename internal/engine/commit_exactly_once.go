@@ -60,13 +60,13 @@ func withoutTransactions(err error) error {
 type transactions struct {
 	app     *App
 	prefix  string       // see transactionalIDPrefix
-	timeout atomic.Int64 // in ns, for producers opened from here on: see worker.lengthenTransactions
+	timeout atomic.Int64 // in ns, for new producers: see worker.lengthenTransactions
 	awake   atomic.Int64 // ns that the process has run, in coarse steps: see countAwake
 }
 
 // transactionalIDPrefix returns the prefix of an instance's transactional ids, to which each worker appends its number.
-// It survives a restart, so a new process aborts the open transactions of the old one. Application and instance names
-// have no slash, so no two instances share a prefix.
+// An instance with an id keeps its prefix after a restart, so the new process aborts the open transactions of the old
+// one. No two instances share a prefix, because application and instance names cannot contain the separating slash.
 func transactionalIDPrefix(app, instance string) string {
 	if instance == "" {
 		instance = rand.Text()
@@ -74,8 +74,8 @@ func transactionalIDPrefix(app, instance string) string {
 	return app + "/" + instance + "/"
 }
 
-// warnRetractions warns of operators that retract earlier values, which a crash under at-least-once can leave wrong for
-// good.
+// warnRetractions warns of operators that subtract earlier values from a result. Under at-least-once, a crash can leave
+// such a result permanently wrong.
 func warnRetractions(log *slog.Logger, p *plan.Plan, guarantee Guarantee) {
 	for _, s := range p.Subs {
 		for _, n := range s.Nodes {
@@ -126,8 +126,8 @@ func (tx *transactions) explainWait(ctx context.Context) error {
 	return nil
 }
 
-// fence aborts the open transactions of instances that have left the group. Until then their tasks cannot be taken
-// over, and consumers of their output topics are blocked. It is called on the group leader.
+// fence aborts the open transactions of instances that have left the group. While such a transaction is open, its tasks
+// cannot be taken over, and consumers of their output topics are blocked. fence is called on the group leader.
 func (tx *transactions) fence(instances []string) {
 	a := tx.app
 	a.mu.Lock()
@@ -173,7 +173,7 @@ func (w *worker) awaitTransaction(ctx context.Context) error {
 }
 
 // amend runs fn, which handles a record that the broker has rejected. Records that fn appends join the transaction of
-// the rejected record, which is the committing one if a commit is in flight.
+// the rejected record. If a commit is in flight, that is the transaction being committed.
 func (w *worker) amend(fn func()) {
 	if w.out.txn != nil && w.inFlight != nil {
 		w.out.txn.Amend(fn)

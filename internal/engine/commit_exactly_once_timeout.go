@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A worker commits only between the turns of its loop, and one record can make a turn very long, for example by closing
-// millions of windows. If the transaction times out meanwhile, the tasks restart and reach the same record again. So
-// from then on the instance uses a longer transaction timeout.
+// A worker commits only between the turns (iterations) of its loop. One record can make a turn very long, for example
+// by closing millions of windows. If the transaction times out meanwhile, the tasks restart, and would time out at the
+// same record forever. So after such a timeout, the instance uses a longer transaction timeout.
 
 const (
 	// recordTime is how long one record may take, apart from retry waits, before its transaction times out. It is also
@@ -30,7 +30,8 @@ func transactionTimeout(p *plan.Plan, policies *plan.Policies, session time.Dura
 	return min(recordTime+maxRetryTime(p, policies), session)
 }
 
-// maxRetryTime returns the longest time that a record may spend in retries or calls, capped to fit in a transaction.
+// maxRetryTime returns the longest time that a record may spend in retries or asynchronous calls. The result is capped
+// to fit in a transaction.
 func maxRetryTime(p *plan.Plan, policies *plan.Policies) time.Duration {
 	const most = maxTransactionTimeout - recordTime
 	longest := int64(0)
@@ -47,12 +48,12 @@ func maxRetryTime(p *plan.Plan, policies *plan.Policies) time.Duration {
 	return time.Duration(longest) * time.Millisecond
 }
 
-// timeoutGrowth is the factor by which the timeout grows. A turn counts as long from 1/timeoutGrowth of the timeout on,
-// because freezing and sending its results may take several times as long again.
+// timeoutGrowth is the factor by which the timeout grows. A turn counts as long if it exceeds the timeout divided by
+// this factor, because committing the turn's results may take several times as long as the turn.
 const timeoutGrowth = 4
 
-// countAwake advances awake, a clock that stands still while the process is suspended. A suspension is no reason for a
-// longer timeout.
+// countAwake advances tx.awake, a clock that stands still while the process is suspended. Turns are timed by this
+// clock, so that a suspension does not lengthen the timeout.
 func (tx *transactions) countAwake(ctx context.Context) {
 	step := max(time.Duration(tx.timeout.Load())/(4*timeoutGrowth), time.Millisecond)
 	for backoff.Sleep(ctx, step) == nil {
@@ -63,7 +64,7 @@ func (tx *transactions) countAwake(ctx context.Context) {
 // A turnTimer times the turns of a worker's loop by the clock transactions.awake.
 type turnTimer struct {
 	awake     *atomic.Int64
-	began     time.Duration // the current turn
+	began     time.Duration // when the current turn began
 	long      time.Duration // the duration of the last long turn
 	longEnded time.Duration
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// commitHeaders returns the headers for the last changelog record of each store in a commit, and remembers the input
-// positions for the next commit. See [taskstore.CommitHeader].
+// commitHeaders returns the headers for the last changelog record of each store in a commit. They hold the input
+// positions of this commit and of the previous one: see [taskstore.CommitHeader].
 func (t *assignedTask) commitHeaders(frozen *task.Sealed) []plan.Header {
 	if len(frozen.Layers) == 0 {
 		return nil
@@ -31,7 +31,7 @@ func (t *assignedTask) commitHeaders(frozen *task.Sealed) []plan.Header {
 	return taskstore.AppendWitnesses([]plan.Header{h.RecordHeader()}, t.witnesses())
 }
 
-// witnesses returns the witnesses of the inputs that have one, by topic.
+// witnesses returns the offset and checksum of a record of each input without a topic id, by topic: see readWitnesses.
 func (t *assignedTask) witnesses() map[string]topicidentity.Record {
 	all := map[string]topicidentity.Record{}
 	for p, in := range t.inputs() {

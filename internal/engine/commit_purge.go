@@ -56,7 +56,8 @@ func (p *purger) run(ctx context.Context) {
 	clear(p.before)
 }
 
-// deletable reports whether records of a topic can be deleted now. It reconfigures a changelog to allow that.
+// deletable reports whether records of a topic can be deleted now. If a changelog's config forbids that, deletable
+// changes the config.
 func (p *purger) deletable(ctx context.Context, topic string) bool {
 	if p.app.topics.Load().Internal[topic] {
 		return true
@@ -67,7 +68,7 @@ func (p *purger) deletable(ctx context.Context, topic string) bool {
 	changed, err := topics.LetTrim(ctx, p.app.cluster, topic)
 	p.logFailure(ctx, err)
 	p.checked[topic] = err == nil
-	return err == nil && !changed // after a change, wait for the next run
+	return err == nil && !changed // a changed config takes a moment to reach the leaders
 }
 
 func (p *purger) logFailure(ctx context.Context, err error) {

@@ -4,9 +4,9 @@ package engine
 
 import "github.com/millrace/millrace/internal/engine/kafkaio"
 
-// Rows of windows, sessions and joins expire by stream time, without tombstones. Instead, the front of their changelog
-// is deleted as far as all its rows have expired. These topics have no wall-clock retention, which would delete open
-// windows of old records too.
+// Rows of windows, sessions and joins expire by stream time, without tombstones. To keep their changelogs short, the
+// application trims them: it deletes the records before the first row that may not have expired. Kafka's time-based
+// retention cannot do this job, because it would also delete open windows whose records have old timestamps.
 
 // A trimInfo is the range of row times in a changelog, as of a commit.
 type trimInfo struct {
@@ -16,7 +16,7 @@ type trimInfo struct {
 	gone   int64 // all rows up to this time have expired
 }
 
-// A trimmer computes how far changelogs can be deleted. It belongs to a committer.
+// A trimmer computes how far changelogs can be trimmed. Only a worker's committer goroutine uses it.
 type trimmer struct {
 	logs map[kafkaio.Partition]*trimmedLog
 }
@@ -27,15 +27,15 @@ type trimmedLog struct {
 	marks []trimMark // ascending
 }
 
-// A trimMark records that no row before offset end is later than newest.
+// A trimMark records that the rows before the offset in the field end have no time above the field newest.
 type trimMark struct{ end, newest int64 }
 
 // maxTrimMarks bounds the marks kept for a changelog.
 const maxTrimMarks = 64
 
-// note records an acknowledged commit, and must be called before the next one begins. It returns the offsets before
-// which all rows have expired once the commit's input offsets are committed. The last record always stays, because it
-// has the commit header.
+// note records an acknowledged commit, and must be called before the next one begins. For each changelog, it returns
+// the offset up to which records may be deleted once the commit's input offsets are committed. The last record always
+// stays, because its header holds the task's input positions (see taskstore.CommitHeader).
 func (t *trimmer) note(trims []trimInfo) map[kafkaio.Partition]int64 {
 	before := map[kafkaio.Partition]int64{}
 	for _, c := range trims {

@@ -36,20 +36,19 @@ type Config struct {
 	StoreOptions statestore.Options
 
 	Workers   int // goroutines that run tasks. Default: GOMAXPROCS
-	Restorers int // tasks that read long changelogs at a time. Default: GOMAXPROCS, from 2 to 8
-	// ShareWorkers packs tasks onto few workers under a light load: see worker_sharing.go. It is implied if Workers is
-	// 0.
+	Restorers int // tasks that may restore from long changelogs at a time. Default: GOMAXPROCS, from 2 to 8
+	// ShareWorkers packs tasks onto few workers under a light load (worker_sharing.go). It is on if Workers is 0.
 	ShareWorkers bool
 
 	Guarantee      Guarantee     // Default: ExactlyOnce
 	CommitInterval time.Duration // Default: see commitPolicy
 	OpenBytes      int64         // uncommitted state of all stores that triggers a commit. Default: 64 MiB
-	QueueBytes     int64         // unprocessed input of a task (per four inputs) that pauses fetching. Default: 2 MiB
+	QueueBytes     int64         // unprocessed input that pauses fetching, for up to four inputs of a task. Default: 2 MiB
 	// MemoryLimit bounds the total bytes of stores, their backend, queues, and records in flight to and from the
 	// brokers. If StoreOptions.Budget is set, it replaces the stores' share. Default: DefaultMemoryLimit.
 	MemoryLimit   int64
 	BaseLagBytes  int64         // committed bytes of a store, not yet durable, that trigger a flush. Default: 64 MiB
-	BaseLagTime   time.Duration // their age that triggers a flush. Default: 30s
+	BaseLagTime   time.Duration // how long such bytes may wait for a flush. Default: 30s
 	PurgeInterval time.Duration // between deletions of consumed records in repartition topics. Default: 30s
 	// TopicsInterval is the time between two checks for source topics that are new, have grown or were deleted.
 	// Default: 10s.
@@ -64,16 +63,16 @@ type Config struct {
 	QueryAddress     string        // the host:port that serves package query, also published. Default: none
 	CloseTimeout     time.Duration // bounds the close that follows the end of Start's context. Default: 30s
 
-	// Peers checks at their QueryAddress whether other instances are alive. Default: only the session timeout detects a
+	// Peers is the client that checks whether other instances are alive. Default: only the session timeout detects a
 	// dead instance.
 	Peers peer.Client
-	// Provide creates source topics that a component alongside the application fills. It is called before the topics
-	// are checked. Default: none.
+	// Provide creates the source topics that a component such as a connector fills. It is called before the topics are
+	// checked. Default: none.
 	Provide func(context.Context, kafkaio.Cluster) error
 
 	// How the group leader places standby replicas: see assign.Config.
 	Standbys      int    // replicas of each stateful task on other instances. Default: 0
-	Warmups       int    // tasks that are copied at a time before they move, or NoWarmups. Default: 2
+	Warmups       int    // tasks whose state may be copied at a time before a move, or NoWarmups. Default: 2
 	AcceptableLag int64  // records by which a replica may lag when its task moves there. Default: 10000
 	Rack          string // the instance's rack; standbys of its tasks prefer other racks. Default: none
 
@@ -90,7 +89,8 @@ type Config struct {
 
 	// SkipDeletedInput skips input that was deleted before it was read, instead of failing with ErrInputDeleted.
 	SkipDeletedInput bool
-	// WriteExpiredResults writes results that are older than their topic's retention, instead of failing with task.ErrExpiredResult.
+	// WriteExpiredResults writes results that are older than their topic's retention, instead of failing with
+	// task.ErrExpiredResult.
 	WriteExpiredResults bool
 
 	// EmitInterval is the minimum time between two checks of an operator for results that are due by stream time, such
@@ -105,21 +105,21 @@ type Config struct {
 	// Policies handle failed records in operators that have no policy of their own.
 	Policies plan.Policies
 
-	// Rescalable makes the application store its layout in the cluster, where a rescale reads it.
+	// Rescalable makes the application save a description of its topics and stores in the cluster. Changing its
+	// partition count later requires that description.
 	Rescalable bool
 
 	// OnStoreChange handles a store whose kind or encodings differ from those it was written with. Default:
 	// RefuseStore.
 	OnStoreChange OnStoreChange
 
-	// TakeOverWithout is takeover.Config.Without.
+	// TakeOverWithout lists internal topics that a migration from Kafka Streams may find in only one of the programs.
 	TakeOverWithout []string
 
 	// OnFailure handles a failure that no policy has handled. Default: StopApp.
 	OnFailure OnFailure
 
-	// Listener is called with every change of state, in order, on a goroutine of
-	// its own.
+	// Listener is called with every change of the App's State, in order, on a goroutine of its own.
 	Listener func(State)
 	Log      *slog.Logger // Default: slog.Default()
 
@@ -138,10 +138,10 @@ const (
 	RestartTasks
 )
 
-// NoTaskIdle is the MaxTaskIdle that never waits for an input.
+// NoTaskIdle is the value of MaxTaskIdle that never waits for an input.
 const NoTaskIdle time.Duration = -1
 
-// NoWarmups is the Warmups that moves tasks at once, and restores them on their new instance.
+// NoWarmups is the value of Warmups that moves tasks at once, and restores them on their new instance.
 const NoWarmups = -1
 
 // maxRack bounds the length of a rack's name, which is sent to all instances.

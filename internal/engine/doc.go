@@ -47,7 +47,8 @@
 //
 // # Commits
 //
-// A worker commits its tasks together, and meanwhile continues in new write buffers:
+// A worker commits its tasks together. Each store keeps its uncommitted changes in a write buffer, in front of its
+// backing store (the database). A commit freezes these buffers, and processing continues in new ones:
 //
 //	freeze write buffers -> append changelogs -> await acknowledgements -> commit offsets -> write backing stores
 //

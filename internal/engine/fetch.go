@@ -85,7 +85,7 @@ func (f *fetcher) deliver(b kafkaio.Batch) {
 	if in == nil {
 		return
 	}
-	f.noteWitness(in, &b) // before the worker has the batch
+	f.noteWitness(in, &b) // must come before the worker can use the batch
 	if in.queue.push(b) {
 		in.end.Store(b.End)
 		in.fetched.Store(b.Next)
@@ -131,7 +131,8 @@ func (f *fetcher) seek() {
 	f.seeks = nil
 }
 
-// noteWitness records a witness from a fetched batch if its topic has no id: see readWitnesses.
+// noteWitness records the offset and checksum of a fetched record if its topic has no id. With these, readWitnesses can
+// detect that the topic was recreated.
 func (f *fetcher) noteWitness(in *inputState, b *kafkaio.Batch) {
 	if len(b.Records) > 0 && !f.app.topics.Load().Topics[b.Partition.Topic].HasID() {
 		w := kafkaio.WitnessOf(&b.Records[0])

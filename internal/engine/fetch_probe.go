@@ -15,13 +15,13 @@ import (
 // probeInterval is the time between two checks of idle inputs.
 const probeInterval = time.Second
 
-// confirmationMaxAge is how long a confirmation of an input's end offset lets the input count as idle. It tolerates one
-// missed check, but not two.
+// confirmationMaxAge is how long an input counts as idle after a check has confirmed that it has no new records. It
+// tolerates one missed check, but not two.
 const confirmationMaxAge = 2*probeInterval + probeInterval/2
 
-// A prober requests the end offsets of inputs that deliver no records. With that, a task does not wait for records that
-// do not exist, and can distinguish an idle input from an unreachable broker. Fetches cannot do this: empty responses
-// are not delivered, and transaction markers and compacted offsets look like outstanding records.
+// A prober requests the end offsets of inputs that deliver no records. A task then does not wait for records that do
+// not exist, and can distinguish an idle input from an unreachable broker. Fetches are not enough for that. Empty
+// responses do not reach the task, and transaction markers and compacted offsets look like outstanding records.
 //
 // The prober's goroutine also flushes rate-limited logs and measures disk use.
 type prober struct {
@@ -50,8 +50,8 @@ func (p *prober) run(ctx context.Context) {
 	}
 }
 
-// An idleInput is an input that delivers no records, although it appears to lag or its task depends on knowing that it
-// is idle. at is its fetch position.
+// An idleInput is an input that delivers no records and must be checked. Either it appears to lag, or its task needs to
+// know whether it is idle. The field at is its fetch position.
 type idleInput struct {
 	task *assignedTask
 	part kafkaio.Partition
@@ -81,7 +81,7 @@ func (p *prober) check(ctx context.Context) {
 		case q.at >= end.Offset || p.isGap(ctx, q, end.Offset):
 			p.notify(q, func() (bool, error) {
 				if q.in.fetched.Load() != q.at && q.in.fetched.Load() < end.Offset {
-					return false, nil // it has moved since
+					return false, nil // the input has fetched more since the check
 				}
 				return q.task.task.Confirm(now.UnixMilli(), q.part.Topic)
 			})
@@ -91,7 +91,7 @@ func (p *prober) check(ctx context.Context) {
 	}
 }
 
-// idleInputs returns the inputs to check, and updates seen.
+// idleInputs returns the inputs to check, and updates p.seen.
 func (p *prober) idleInputs() []idleInput {
 	a := p.app
 	a.mu.Lock()
@@ -120,11 +120,12 @@ func (p *prober) idleInputs() []idleInput {
 	return idle
 }
 
-// isGap reports whether there are no records between an input's position and end. If so, the task skips the gap.
+// isGap reports whether an input has no records between its position and the given end offset. If so, the task skips
+// these offsets.
 func (p *prober) isGap(ctx context.Context, q idleInput, end int64) bool {
-	const markers = 16 // a longer range probably has records
+	const markers = 16 // a gap of more offsets than this probably has records
 	if end-q.at > markers && p.app.throttle.active() {
-		return false // the input is throttled, and reading its records twice would use up the quota
+		return false // a broker quota throttles the input, and a second read would use it up
 	}
 	r := p.app.cluster.Read(q.part, p.app.topics.Load().Topics[q.part.Topic].ID, q.at, end)
 	for {
@@ -154,7 +155,7 @@ func (t *assignedTask) skipGap(p kafkaio.Partition, from int64, to task.Position
 	return true
 }
 
-// notify runs result on the task's worker, and schedules the task.
+// notify runs the function result on the task's worker, and schedules the task.
 func (p *prober) notify(q idleInput, result func() (moved bool, err error)) {
 	t := q.task
 	t.do(func(w *worker) {

@@ -22,7 +22,7 @@ type queue struct {
 	mu      sync.Mutex
 	batches []kafkaio.Batch
 	bytes   int64
-	full    bool // bytes has reached limit, and backpressure counts this queue
+	full    bool // the queue has reached its limit, and backpressure counts it
 	paused  bool
 	closed  bool
 }
@@ -45,9 +45,8 @@ func (q *queue) push(b kafkaio.Batch) bool {
 	return true
 }
 
-// take returns the next chunk of decoded records, or none if the queue is empty. A batch stays queued until its last
-// chunk is taken, and only that chunk carries the batch's Next and Bytes. Each chunk holds a share of the fetch buffer.
-// Later calls return the records of More.
+// take returns the next chunk of decoded records, or no records if the queue is empty. A large batch takes several
+// calls, and only its last chunk carries the batch's Next and Bytes. Each chunk holds a reference to the fetch buffer.
 func (q *queue) take() (kafkaio.Batch, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -57,7 +56,7 @@ func (q *queue) take() (kafkaio.Batch, error) {
 		if head.Records = nil; records == nil {
 			var err error
 			if records, err = head.More.Next(); err != nil {
-				q.drop() // no record after the gap may be processed
+				q.drop() // processing later batches would skip the corrupt records
 				return kafkaio.Batch{}, fmt.Errorf("fetch %s: %w", q.input, err)
 			}
 		}
@@ -87,7 +86,7 @@ func (q *queue) firstEnd() int64 {
 // Keys yields the keys of the records that take will return. Only the goroutine that calls take may call it.
 func (q *queue) Keys(yield func(key []byte) bool) {
 	q.mu.Lock()
-	batches := q.batches // only take changes its elements
+	batches := q.batches // no copy is needed, because only take changes the elements
 	q.mu.Unlock()
 	for _, b := range batches {
 		for i := range b.Records {
@@ -101,8 +100,8 @@ func (q *queue) Keys(yield func(key []byte) bool) {
 	}
 }
 
-// done releases n bytes after a batch is processed. The queue calls Pause and Resume under its lock, which keeps them
-// in order. That is safe because they take only a short-lived lock of the client.
+// done releases n bytes after a batch is processed, and may resume the input. The queue calls Pause and Resume under
+// its lock, to keep the calls in order. That is safe because they never block for long.
 func (q *queue) done(n int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

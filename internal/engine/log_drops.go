@@ -12,20 +12,20 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A few late records are normal. They are worth a warning when they reach both of these limits.
+// Windows drop records that arrive too late. A few such records are normal, so a warning needs both of these limits.
 const (
 	manyLate  = 100  // an absolute number
 	lateShare = 1000 // one in this many processed records
 )
 
-// isMany reports whether late records out of a total deserve a warning. Ten are enough if they are a tenth of the
-// total.
+// isMany reports whether the number of late records deserves a warning. The argument of is the number of all records.
+// As an exception to the limits above, ten late records are enough if they are a tenth of all records.
 func isMany(late, of int64) bool {
 	return late >= manyLate && late >= of/lateShare || late >= manyLate/10 && late >= of/10
 }
 
-// A dropLog logs the records that operators drop by their own rules, at most once per warnInterval for each operator
-// and reason. Workers record the drops after each slice, and the prober's goroutine logs them.
+// A dropLog logs the records that operators drop by their own rules, such as late records. It logs each operator and
+// reason at most once per warnInterval. Workers call note, and the prober's goroutine calls flush.
 type dropLog struct {
 	counts    map[string]*recordCount // by sub-topology
 	mu        sync.Mutex
@@ -50,9 +50,9 @@ func newDropLog(p *plan.Plan) *dropLog {
 type pendingDrops struct {
 	records  int64
 	lateness task.Lateness
-	since    time.Time // the time of the first one
+	since    time.Time // when the first of these drops was noted
 	count    *recordCount
-	before   int64 // count at the last flush before that
+	before   int64 // count.lastSeen at the first of these drops
 	logged   time.Time
 }
 
@@ -80,7 +80,7 @@ func (l *dropLog) note(t *assignedTask) {
 // nullKey is the drop reason of operators that need a key.
 const nullKey = "null key"
 
-// flush logs the drops that are due.
+// flush logs the pending drops of each operator and reason that has not been logged within warnInterval.
 func (l *dropLog) flush(log *slog.Logger, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,7 +100,7 @@ func (l *dropLog) flush(log *slog.Logger, now time.Time) {
 				"a producer that lags behind another (see MaxTaskIdle), or a record with a timestamp in the future (see MaxAhead)",
 				"step", d.Node, "dropped", u.records, "of", of, "most_are_late_by_less_than", u.lateness.Most())
 		case now.Sub(u.since) < warnInterval:
-			continue // they may yet become many
+			continue // too few for a warning so far, but more may follow
 		default:
 			u.records, u.lateness = 0, task.Lateness{}
 			continue

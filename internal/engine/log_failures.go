@@ -35,7 +35,7 @@ func (l *failureLog) report(log *slog.Logger, e *task.RecordError) {
 	}
 }
 
-// flush logs the unlogged failures if the interval has passed, or if end is set.
+// flush logs the unlogged failures if failureLogInterval has passed, or if the argument end is true.
 func (l *failureLog) flush(log *slog.Logger, now time.Time, end bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

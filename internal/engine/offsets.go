@@ -35,7 +35,7 @@ type startOffsets struct {
 	*env
 	mu      *sync.Mutex // App.mu
 	known   map[kafkaio.Partition]startOffset
-	changed chan struct{} // closed and replaced when known has grown
+	changed chan struct{} // closed and replaced whenever entries are added to the map
 }
 
 // beginAt implements kafkaio.MemberConfig.Begin.
@@ -111,7 +111,7 @@ func (so *startOffsets) find(ctx context.Context, parts []kafkaio.Partition) (ma
 	}
 	for _, p := range parts {
 		s := startOffset{end: ranges[p].End}
-		if s.end > 0 { // an empty log had no offset to lose: timers wrote the state
+		if s.end > 0 { // an empty log had no offset to lose, even if the task has state
 			s.err = lost[p]
 		}
 		at, ok := committed[p]
@@ -166,9 +166,9 @@ func (so *startOffsets) outOfRange(ctx context.Context, p kafkaio.Partition, at 
 
 // resumePosition checks a position against the log's range, and returns where to resume.
 //
-// If the position was deleted, it fails, or with Config.SkipDeletedInput applies the reset policy. If the log ends
-// before the position, the broker has lost records that were already read. Reading then resumes where the log was
-// truncated, because new records start there.
+// If retention has deleted the position, resumePosition fails, or applies the reset policy if Config.SkipDeletedInput
+// is set. If the log ends before the position, the broker has lost records that were already read. Reading then resumes
+// where the log was truncated, because new records start there.
 func (so *startOffsets) resumePosition(ctx context.Context, p kafkaio.Partition, at kafkaio.Position, have kafkaio.Range) (kafkaio.Position, error) {
 	if have.Start <= at.Offset && at.Offset <= have.End {
 		return at, nil

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// firstCommits batches the commits of new tasks' first offsets. A member sends one commit at a time, so each task would
-// otherwise cost a round trip.
+// Some tasks commit their start offsets before they process any record. firstCommits combines these commits, because a
+// group member sends one commit at a time, and each task would otherwise cost a round trip.
 type firstCommits struct {
 	sending chan struct{} // a semaphore of 1, held while a commit is in flight
 
@@ -19,7 +19,7 @@ type firstCommits struct {
 	waiting map[*firstCommit]bool
 }
 
-// A firstCommit is one task's share of a batch.
+// A firstCommit is one task's part of a combined commit.
 type firstCommit struct {
 	ctx     context.Context
 	offsets map[kafkaio.Partition]kafkaio.Position
@@ -30,8 +30,8 @@ func newFirstCommits() *firstCommits {
 	return &firstCommits{sending: make(chan struct{}, 1), waiting: map[*firstCommit]bool{}}
 }
 
-// commit returns once offsets are committed. If a batch fails, each task retries its own offsets, so that no task gets
-// another's error.
+// commit returns once the offsets are committed. If the combined commit fails, each task retries its own offsets, so
+// that no task gets another's error.
 func (f *firstCommits) commit(ctx context.Context, member kafkaio.Member, offsets map[kafkaio.Partition]kafkaio.Position) error {
 	own := &firstCommit{ctx: ctx, offsets: offsets}
 	f.mu.Lock()
@@ -41,7 +41,7 @@ func (f *firstCommits) commit(ctx context.Context, member kafkaio.Member, offset
 	case f.sending <- struct{}{}:
 		defer func() { <-f.sending }()
 	case <-ctx.Done():
-		return context.Cause(ctx) // the next sender removes own from waiting
+		return context.Cause(ctx) // the next call of take removes this commit from f.waiting
 	}
 	if own.done {
 		return nil
@@ -53,7 +53,7 @@ func (f *firstCommits) commit(ctx context.Context, member kafkaio.Member, offset
 	return member.Commit(ctx, offsets)
 }
 
-// take returns own and all waiting commits, except those of tasks that have ended.
+// take returns the caller's own commit, and the waiting commits of all tasks that have not ended.
 func (f *firstCommits) take(own *firstCommit) []*firstCommit {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,8 +67,8 @@ func (f *firstCommits) take(own *firstCommit) []*firstCommit {
 	return all
 }
 
-// commitTogether sends one commit for all. It gives up if any of the tasks ends, because that task's next owner may
-// commit later offsets.
+// commitTogether sends the given commits as one. It gives up if any of their tasks ends, because it could then
+// overwrite later offsets from that task's next owner.
 func commitTogether(ctx context.Context, member kafkaio.Member, all []*firstCommit) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

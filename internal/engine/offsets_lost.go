@@ -19,8 +19,9 @@ import (
 // which input the state reflects.
 var ErrOffsetsLost = errors.New("the group's committed offsets are lost: its stores have state, so records would be counted twice")
 
-// recoverLost recovers the positions of inputs without a committed offset from the commit headers in their tasks'
-// changelogs. lost holds the inputs of tasks that have state but no such header. Inputs in neither result are new.
+// recoverLost finds positions for inputs without a committed offset. It takes them from the commit header, a header in
+// which the last record of each changelog saves the task's input positions. The second result holds an error for each
+// input of a task that has state but no such header. Inputs in neither result are new.
 func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partition, committed map[kafkaio.Partition]kafkaio.Position) (
 	found map[kafkaio.Partition]kafkaio.Position, lost map[kafkaio.Partition]error, err error,
 ) {
@@ -80,7 +81,7 @@ func (so *startOffsets) recoverLost(ctx context.Context, parts []kafkaio.Partiti
 }
 
 // lastCommitted returns a task's input positions as of the last commit that reached all its changelogs, or nil if they
-// have no commit header. state reports whether any changelog has records.
+// have no commit header. The second result reports whether any changelog has records.
 func (so *startOffsets) lastCommitted(ctx context.Context, sub *plan.Sub, num int32, ranges map[kafkaio.Partition]kafkaio.Range) (at map[string]taskstore.InputPosition, state bool, err error) {
 	var last *taskstore.CommitHeader
 	var witnesses map[string]topicidentity.Record

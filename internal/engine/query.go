@@ -44,15 +44,16 @@ const wholeTopic = -1
 type partRegistry struct {
 	app  *App
 	byID sync.Map // assign.TaskID to *Part
-	// recency is set to queryMemory by each query, and counts down to 0. That spares queries a look at the clock.
+	// recency is set to queryMemory by each query, and counts down once per second. Unlike the time of the last query,
+	// this needs no clock read in a query.
 	recency atomic.Int32
 }
 
-// queryMemory is the number of calls of age for which an instance counts as queried.
+// queryMemory is the number of seconds after a query for which an instance counts as queried.
 const queryMemory = 10
 
 func (r *partRegistry) noteQuery() {
-	if r.recency.Load() != queryMemory { // a store per query would bounce the cache line between callers
+	if r.recency.Load() != queryMemory { // writing on every query would bounce the cache line between cores
 		r.recency.Store(queryMemory)
 	}
 }
@@ -60,7 +61,7 @@ func (r *partRegistry) noteQuery() {
 // queried reports whether a store was read recently.
 func (r *partRegistry) queried() bool { return r.recency.Load() > 0 }
 
-// age is called once per second.
+// age counts r.recency down. It is called once per second.
 func (r *partRegistry) age() {
 	if n := r.recency.Load(); n > 0 {
 		r.recency.CompareAndSwap(n, n-1)
@@ -112,8 +113,8 @@ func (a *App) Global(topic string) (*Part, error) {
 	return a.Part(assign.TaskID{Sub: topic, Partition: wholeTopic})
 }
 
-// Check returns an error if another instance may own the task by now. If it returns nil, everything read before the
-// call is valid, because no other instance can have changed it.
+// Check returns an error if another instance may own the task by now. If it returns nil, the rows that were read before
+// the call are valid, because no other instance can have changed them.
 func (p *Part) Check() error {
 	if p.ended.Load() {
 		return &ElsewhereError{Task: p.id}
@@ -145,14 +146,15 @@ type QueryUse struct {
 	Scans   int           // currently open
 	Oldest  time.Duration // the age of the oldest open scan
 	Commits int64         // early commits that queries have triggered
-	// Watches is the number of open watches. WatchesBehind of them have fallen behind and read a changelog themselves.
+	// Watches is the number of open watches, which are queries that follow a store's changes. WatchesBehind is how many
+	// of them lag so far that they need a changelog reader of their own.
 	Watches, WatchesBehind int64
 }
 
-// CountWatch counts a watch as open until end is called.
+// CountWatch adds one to QueryUse.Watches, until the returned function is called.
 func (a *App) CountWatch() (end func()) { return countOpen(&a.stats.watches) }
 
-// CountWatchBehind counts a watch as reading a changelog itself until end is called.
+// CountWatchBehind adds one to QueryUse.WatchesBehind, until the returned function is called.
 func (a *App) CountWatchBehind() (end func()) { return countOpen(&a.stats.watchesBehind) }
 
 func countOpen(n *atomic.Int64) (end func()) {

@@ -8,15 +8,16 @@ import "github.com/millrace/millrace/internal/engine/taskstore"
 // uncommitted rows in the changelogs. The next owner restores them and processes the same records again, so a row can
 // briefly go back to an older value. To hide that, queries see the stores only once the task has caught up.
 
-// noteLastCommit records how far the inputs must be processed again: up to the last commit in a changelog. If that
-// commit is incomplete, the crashed process may have read the inputs to their ends.
+// noteLastCommit records in t.reprocessTo how far the task must process its inputs to catch up. That is the input
+// positions in the changelog's last commit header. If records follow that header, their positions are unknown, so the
+// task must process its inputs to their ends.
 func (t *assignedTask) noteLastCommit(last taskstore.LastCommit) {
 	h, ok := last.Header()
 	if !ok { // nothing was restored, or an old version wrote no commit headers
 		return
 	}
 	for p, in := range t.inputs() {
-		at := in.end.Load() // records that the log has lost do not come again
+		at := in.end.Load() // the task can never get past the end, even if the log was truncated
 		if last.Complete {
 			at = min(at, h.Inputs[p.Topic].Offset)
 		}

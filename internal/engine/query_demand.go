@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 
-// demandInterval is the minimum time between a task's commit and the next one that a query or a watermark triggers.
+// demandInterval is the minimum time between a task's commit and an early commit that follows it. Queries trigger early
+// commits, and so do downstream tasks that wait for a watermark.
 const demandInterval = 100 * time.Millisecond
 
 // A commitDemand asks a task to commit its inputs up to given offsets soon. It belongs to the task's worker.
@@ -89,7 +90,7 @@ func (w *worker) isWatched(now time.Time) bool { return now.UnixNano() < w.watch
 func (w *worker) dueByDemand(now time.Time) []*assignedTask {
 	w.demandedAt = time.Time{}
 	watched := w.isWatched(now)
-	feeds := len(w.app.plan.Hops) > 0 && w.out.txn == nil // the commit interval of at-least-once is too long for watermarks
+	feeds := len(w.app.plan.Hops) > 0 && w.out.txn == nil // under at-least-once, commits are otherwise too rare for watermarks
 	if !watched && !feeds && len(w.demands) == 0 {
 		return nil
 	}
@@ -139,7 +140,7 @@ func (d *commitDemand) isProcessed() bool {
 	return d.isMet(func(in *inputState) int64 { return in.position.Load() })
 }
 
-// isMet reports whether all inputs have reached their offsets, as measured by at.
+// isMet reports whether all inputs have reached their offsets. The function at returns an input's current offset.
 func (d *commitDemand) isMet(at func(*inputState) int64) bool {
 	inputs := d.task.inputs()
 	for p, offset := range d.upTo {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A Scan reads a task's rows for a query, all as of one commit. Stores cannot close while a scan is open, and a reader
-// may be slow, so an ending task aborts its scans. A Scan belongs to one goroutine.
+// A Scan reads a task's rows for a query, all as of one commit. An open scan keeps the stores from closing, so a task
+// that ends aborts its scans instead of waiting for a slow reader. A Scan belongs to one goroutine.
 type Scan struct {
 	part  *Part
 	began time.Time
@@ -26,7 +26,7 @@ type Scan struct {
 	timestamp    int64
 }
 
-// Scan starts reading the rows of a span. The caller must close the Scan unless it reads to the end.
+// Scan starts reading a range of a store's rows. The caller must close the Scan unless it reads to the end.
 func (p *Part) Scan(store string, span statestore.Span) (*Scan, error) {
 	view, err := p.View(store)
 	if err != nil {
@@ -53,7 +53,7 @@ func (p *Part) ScanWatched(store string, span statestore.Span) (s *Scan, next in
 		return nil, 0, errors.New("a global table can't be watched: read its topic")
 	}
 	begun := make(chan struct{})
-	p.task.do(func(*worker) { // on the worker, so that no commit comes between scan and offset
+	p.task.do(func(*worker) { // runs on the worker, so that no commit comes between opening the scan and reading the offset
 		defer close(begun)
 		if err = p.Check(); err != nil {
 			return

@@ -75,7 +75,7 @@ func (a *App) Snapshot() (*Snapshot, error) {
 	return &Snapshot{app: a, began: time.Now()}, nil
 }
 
-// storedTask is a task with stores, or a global table.
+// storedTask is a task that has stores, or a global table.
 type storedTask struct {
 	id  assign.TaskID
 	dir string
@@ -100,7 +100,7 @@ func (s *Snapshot) storedTasks() []storedTask {
 	return all
 }
 
-// Tasks returns the names of all tasks with stores, and of those that can be copied from this instance now.
+// Tasks returns the names of all tasks that have stores, and separately the ones that this instance can copy now.
 func (s *Snapshot) Tasks() (all, here []string) {
 	all, here = []string{}, []string{}
 	for _, t := range s.storedTasks() {
@@ -205,10 +205,10 @@ func (s *Snapshot) removeOpen() error {
 	return nil
 }
 
-// applyCommitted makes the task's worker write its committed state to the backing stores. It does not sync: the
-// checkpoint does.
+// applyCommitted makes the task's worker write its committed state from memory to the database. It does not sync the
+// files, because creating the checkpoint syncs them.
 func (p *Part) applyCommitted(ctx context.Context) error {
-	if p.task == nil { // a global table's own goroutine writes its backing stores, which may lag
+	if p.task == nil { // a global table, which writes to its database on its own schedule
 		return nil
 	}
 	done := make(chan error, 1)
@@ -280,9 +280,9 @@ func filesOf(root, checkpoint, dir string) (*TaskFiles, error) {
 	return t, nil
 }
 
-// dirID returns the id of a database's directory, and creates it at the first snapshot. One database never reuses the
-// name of an SST file, but another database of the same task does: on another instance, or after a rebuild. If a
-// directory was copied along with its id, the files' modification times tell them apart.
+// dirID returns a random id for a database's directory, and creates the id at the first snapshot. The id tells apart
+// files of the same name in two databases of one task, as on two instances or after a rebuild. If a directory was
+// copied along with its id, the files' modification times tell them apart.
 func dirID(dir string) (string, error) {
 	file := filepath.Join(dir, "ID")
 	if b, err := os.ReadFile(file); err == nil && len(strings.TrimSpace(string(b))) == len(rand.Text()) {

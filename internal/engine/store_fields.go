@@ -19,11 +19,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// These checks find changes to a store's types that its format fingerprint does not reveal.
+// These checks find changes to the fields of a store's types, which the store's format does not reveal. The earlier
+// fields come from the layout: a description of the application that is saved in the cluster.
 
 // checkFields compares the fields of the stored types with those in the layout, and sets su.fields for the next layout.
-// An encoding stays in the layout as long as its changelog exists, because a version of the program with another
-// encoding, or without the store, may never write a row.
+// An old encoding stays in the layout as long as its changelog exists. The changelog may still have rows in that
+// encoding, even if later versions of the program had another encoding or lacked the store.
 func (su *topicSetup) checkFields(ctx context.Context, was *layout.Layout, topics map[string]kafkaio.Topic) error {
 	if was == nil && su.layoutUnread == nil && su.cfg.Rescalable && su.cfg.OnStoreChange != RebuildStore {
 		if err := su.checkLostLayout(ctx, topics); err != nil {

@@ -33,15 +33,16 @@ const (
 // StoreChangedError is declared in package observe, where programs can look it up.
 type StoreChangedError = observe.StoreChangedError
 
-// A formatChecker stops a program from opening stores that were written with other kinds or encodings.
+// A formatChecker stops a program from opening stores that were written in another format. A format is the kind of a
+// store with its encodings. It is recorded on disk, and committed with the offsets.
 type formatChecker struct {
 	*env
 	allOnce sync.Once // for checkAllTasks
 	allErr  error
 }
 
-// checkHeader implements taskstore.Env.CheckFormat. It also returns nil if the backing store belongs to another
-// changelog, because that causes a rebuild anyway.
+// checkHeader implements taskstore.Env.CheckFormat. It accepts any format if the data on disk belongs to another
+// changelog, because the store is then rebuilt anyway.
 func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want statestore.Header) error {
 	same := have.Cluster == want.Cluster && have.ChangelogID == want.ChangelogID && have.Changelog == want.Changelog
 	was, is := storeformat.Of(have.Kind, have.Serdes), storeformat.Of(want.Kind, want.Serdes)
@@ -53,8 +54,8 @@ func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want 
 	}
 }
 
-// checkFormat compares a store with a format that was committed for it. RebuildStore cannot undo an upgrade, because
-// the bytes are known to differ.
+// checkFormat compares a store with a format that was committed for it. If a later version of the program has upgraded
+// the rows, even RebuildStore does not accept them, because their bytes are known to differ.
 func (fc *formatChecker) checkFormat(id assign.TaskID, store statestore.Core, was task.Form) error {
 	is := storeformat.Of(store.Kind(), store.Serdes())
 	later := was.Upgrades > task.FormOf(store).Upgrades
@@ -97,8 +98,8 @@ func (fc *formatChecker) checkTask(t *assignedTask, logs map[kafkaio.Partition]k
 	return changed, err
 }
 
-// committedFormats returns the formats that the task's committed offsets record for a store. They record none if the
-// store's inputs have changed or the offsets were reset; then the last commit in the changelog is used.
+// committedFormats returns the formats that the task's committed offsets record for a store. The offsets record none if
+// the store's inputs have changed or the offsets were reset. The format then comes from the changelog's last commit.
 func (fc *formatChecker) committedFormats(t *assignedTask, st *taskstore.Store, logs map[kafkaio.Partition]kafkaio.Range) (map[task.Form]bool, error) {
 	formats := map[task.Form]bool{}
 	for _, at := range t.origins {
@@ -122,8 +123,8 @@ func (fc *formatChecker) committedFormats(t *assignedTask, st *taskstore.Store, 
 	return formats, nil
 }
 
-// checkRestored rejects rows that a later version has upgraded while the store had other inputs. This task's offsets do
-// not record such an upgrade.
+// checkRestored rejects restored rows that a later version of the program has upgraded. checkTask misses such an
+// upgrade if that version fed the store from other topics, because this task's offsets then do not record it.
 func (fc *formatChecker) checkRestored(t *assignedTask, st *taskstore.Store, recs []plan.Raw) error {
 	var last taskstore.LastCommit
 	for i := len(recs) - 1; i >= 0 && !last.Complete; i-- {
@@ -138,8 +139,8 @@ func (fc *formatChecker) checkRestored(t *assignedTask, st *taskstore.Store, rec
 // checkAllTimeout bounds the wait for committed offsets, which open transactions of other instances can block.
 const checkAllTimeout = 5 * time.Second
 
-// checkAllTasks checks the stores of all tasks before the first one is upgraded. Otherwise one store could reject the
-// new version after another has already locked out the old one.
+// checkAllTasks checks the stores of all tasks before any store is upgraded. Otherwise neither version of the program
+// might start: one store could reject the new version after another was upgraded and so rejects the old one.
 func (fc *formatChecker) checkAllTasks() error {
 	topics := fc.topics.Load()
 	var parts []kafkaio.Partition

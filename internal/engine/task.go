@@ -20,7 +20,7 @@ import (
 type phase int
 
 const (
-	waiting   phase = iota // for the rest of its partitions
+	waiting   phase = iota // it waits for the rest of its partitions
 	restoring              // its stores are being opened and restored
 	running                // its worker runs it
 	ending                 // it is being released or dropped
@@ -35,25 +35,25 @@ type assignedTask struct {
 	app             *App
 	id              assign.TaskID
 	sub             *plan.Sub
-	required        []kafkaio.Partition // it cannot start without these: see topics.Set
-	feedsWatermarks bool                // watermarks wait for its commits
-	needsWatermarks bool                // it reads an ordered repartition topic, or writes to one from timers
-	subRecords      *recordCount        // shared by all tasks of the sub-topology
-	home            *worker
+	required        []kafkaio.Partition    // it cannot start without these: see topics.Set
+	feedsWatermarks bool                   // downstream tasks wait for its commits, to sort a repartition topic
+	needsWatermarks bool                   // it sorts a repartition topic by event time, or writes to one from timers
+	subRecords      *recordCount           // shared by all tasks of the sub-topology
+	home            *worker                // the worker that runs it unless the load is light
 	runsOn          atomic.Pointer[worker] // see assignedTask.worker
 	pinned          atomic.Pointer[worker] // set by tests: see workerPool.placeOf
-	queued          atomic.Bool            // the worker knows that the task has work
+	queued          atomic.Bool            // the task is in its worker's ready list, or is running
 	// ins holds the inputs once the task starts. The map is replaced when inputs are added.
 	ins atomic.Pointer[map[kafkaio.Partition]*inputState]
 
-	// ctx covers opening and restoring. Once a worker has the task, a message to the worker ends it.
+	// ctx is for opening and restoring the stores. A task that has reached its worker is ended by a message instead.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// abortCtx ends when the task must end without a commit. It interrupts calls and the waits between retries.
+	// abortCtx ends when the task must end without a commit. It interrupts asynchronous calls and retry delays.
 	abortCtx context.Context
 	abort    context.CancelFunc
 	released chan struct{} // closed when nothing more will be committed for the task
-	closed   chan struct{} // closed after the stores
+	closed   chan struct{} // closed once the stores are closed
 
 	// stores belongs to the starting goroutine, then to the worker, and last to the goroutine that closes the task.
 	stores *taskstore.Set
@@ -68,7 +68,7 @@ type assignedTask struct {
 // taskAssignment is the part of an assignedTask that App.mu guards.
 type taskAssignment struct {
 	partitions map[kafkaio.Partition]bool // the assigned partitions
-	late       []kafkaio.Partition        // those assigned after the start that are not inputs yet
+	late       []kafkaio.Partition        // partitions that were assigned after the start, and are not read yet
 	phase      phase
 	handedOver bool // it was handed to its worker
 	rewinding  bool // fetched batches are dropped until the inputs are rewound
@@ -77,20 +77,20 @@ type taskAssignment struct {
 // taskStartup is the part of an assignedTask that is set at its creation and then used to start it.
 type taskStartup struct {
 	delay     time.Duration          // the wait before the restore, after a failure
-	failedOn  *worker                // the worker whose failed transaction must end before the restore, or nil
+	failedOn  *worker                // after a failure: the worker whose transaction must end first
 	rewind    bool                   // the task restarts, so its inputs must be fetched again
-	rewound   chan struct{}          // closed when they are rewound
+	rewound   chan struct{}          // closed once the inputs are rewound
 	semaphore chan struct{}          // the semaphore that it holds: see task_start_limits.go
 	origins   map[string]task.Origin // the committed offsets at the start, by topic
 }
 
-// taskStats is the part of an assignedTask that its worker publishes to other goroutines after a slice or a commit.
+// taskStats is the part of an assignedTask that its worker publishes to other goroutines.
 type taskStats struct {
 	processed                           atomic.Int64
 	streamTime, stateDirty, stateCached atomic.Int64
 	disk                                atomic.Int64 // bytes; written by prober.measureDisk
 	spilled                             atomic.Int64 // number of stores
-	waits, listens                      atomic.Bool  // for watermarks
+	waits, listens                      atomic.Bool  // the last results of task.Task.Waits and Listens
 	chunks                              chunkRun
 	misses                              missCounts
 	dropped                             atomic.Pointer[map[task.Drop]int64]
@@ -104,30 +104,30 @@ type taskWork struct {
 	task      *task.Task
 	inputList []taskInput // see taskInputs
 	outputs   []*kafkaio.Dest
-	burst     kafkaio.BurstProducer // set while the current slice has a burst open
+	burst     kafkaio.BurstProducer // set while the producer appends without locking
 	part      *Part                 // for queries
 
 	started   bool
 	inactive  bool // it is in worker.tasks but not in worker.active
-	touched   bool // it has processed something since the last freeze
+	touched   bool // it has processed something since its last commit began
 	discarded bool // it ends without a commit
 	leaving   bool // it ends with a commit
 	move      moveState
 	deferred  []func(*worker) // messages that arrived during a move
 	waiting   []func(*worker) // see betweenRecords
 
-	// reprocessTo holds the input offsets that the restored stores reflect, where the group has committed less. The
-	// records up to these offsets are processed again.
+	// reprocessTo holds the offsets up to which inputs are processed a second time. The restored stores already reflect
+	// these records, but their offsets were not committed.
 	reprocessTo map[kafkaio.Partition]int64
 	positions   map[string]taskstore.InputPosition // as of the last commit that began
-	frozenAt    time.Time                          // the last freeze
+	frozenAt    time.Time                          // when the last commit began
 	visibleAt   int64                              // see planVisibility
 	dirty       int64                              // bytes of uncommitted state
 	replayed    map[string]bool                    // dead letters replayed in this run
 
 	// With concurrent operators: see commit_calls.go.
-	freezeBegan time.Time // when the last commit began to wait for calls
-	workUntil   time.Time // with a backlog, commits are postponed until then
+	freezeBegan time.Time // when the last commit began to wait for their calls
+	workUntil   time.Time // while input is waiting, commits are postponed until then
 
 	warned    time.Time // see warnFutureTime
 	dropCount int64     // the count that taskStats.dropped reflects
@@ -143,9 +143,9 @@ type inputState struct {
 	witness   atomic.Pointer[topicidentity.Record] // nil if the topic has an id: see readWitnesses
 	internal  bool
 	queue     *queue
-	gates     []gate        // one for each global table that the task joins
+	gates     []gate        // they hold records back until global tables are up to date
 	current   kafkaio.Batch // the batch being processed, if it has Records; owned by the worker
-	// The records before offset seenEnd were on the broker at seenAt, by env.uptime. Owned by the worker.
+	// At the time seenAt (see env.uptime), the broker had all records before the offset seenEnd. Owned by the worker.
 	seenEnd, seenAt int64
 }
 

@@ -23,7 +23,8 @@ func (ts *taskStarter) addInputs(t *assignedTask, ins map[kafkaio.Partition]*inp
 	t.do(func(w *worker) { w.addInputs(t, ins, origins) })
 }
 
-// addInputs is the worker's half of taskStarter.addInputs. An ending task ignores the inputs; its next run gets them.
+// addInputs completes taskStarter.addInputs on the worker's goroutine. A task that is ending ignores the new inputs,
+// and gets them when it starts again.
 func (w *worker) addInputs(t *assignedTask, ins map[kafkaio.Partition]*inputState, origins map[string]task.Origin) {
 	if t.leaving || t.discarded || !t.started {
 		return

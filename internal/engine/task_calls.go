@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A callPool is the [task.Pool] of a task: it runs the calls of concurrent operators. Its goroutines start on demand
-// and end with the task's abortCtx.
+// A callPool is the [task.Pool] of a task. It runs the calls of concurrent operators, such as MapValuesAsync, in groups
+// called jobs. Its goroutines start on demand and end with the task's abortCtx.
 type callPool struct {
 	task   *assignedTask
 	groups map[*plan.Node]*callGroup
 	done   chan *task.Job // has capacity for all jobs
-	next   *task.Job      // taken from done by Wait
+	next   *task.Job      // a finished job that Wait has received and Poll has not returned yet
 	wg     sync.WaitGroup
 }
 

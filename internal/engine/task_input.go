@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A taskInput bundles the handles of one input. The worker visits all inputs of a task several times per slice, so it
-// keeps them in a list instead of looking them up.
+// A taskInput is one input partition of a task, with its state in the engine and in package task. The worker visits all
+// inputs of a task very often, so it keeps them in a list instead of looking them up.
 type taskInput struct {
 	*inputState
 	part  kafkaio.Partition
@@ -27,8 +27,8 @@ func (t *assignedTask) taskInputs() []taskInput {
 	return t.inputList
 }
 
-// notePositions publishes the task's input positions, and releases the batches that it has finished. It reports whether
-// there was such a batch.
+// notePositions publishes the task's input positions, and releases the batches that the task has finished. It reports
+// whether it has released any.
 func (t *assignedTask) notePositions() (ended bool) {
 	for _, in := range t.taskInputs() {
 		if b := in.current; b.Records != nil && in.input.Pending() == 0 {
@@ -38,7 +38,7 @@ func (t *assignedTask) notePositions() (ended bool) {
 			if at := in.input.Read(); b.Next > at {
 				t.task.Inputs().Pass(in.part.Topic, at, task.Position{Offset: b.Next, Epoch: b.Epoch})
 			}
-			if t.pool == nil { // otherwise records that wait for calls still point into the batch
+			if t.pool == nil { // with asynchronous operators, waiting records still point into the batch
 				t.app.member.Recycle(b.Records)
 			}
 			if !t.task.Inputs().KeepsBytes(in.part.Topic) {
@@ -52,13 +52,13 @@ func (t *assignedTask) notePositions() (ended bool) {
 	return ended
 }
 
-// refill offers the task the next batch of each input that it has used up.
+// refill offers the task the next batch of each input whose previous batch is processed.
 func (w *worker) refill(t *assignedTask) {
 	for _, in := range t.taskInputs() {
 		if !in.input.Wants() {
 			continue
 		}
-		behind := in.fetched.Load() < in.end.Load() // read before the queue, because fetched advances after the push
+		behind := in.fetched.Load() < in.end.Load() // read first: the fetch loop queues a batch, then advances in.fetched
 		if in.isGated() {
 			t.task.Inputs().Behind(in.part.Topic, true)
 			continue
@@ -80,7 +80,7 @@ func (w *worker) refill(t *assignedTask) {
 		if t.needsWatermarks {
 			t.task.Inputs().Seen(in.part.Topic, in.firstSeen(b.Records, w.app.uptime()))
 		}
-		if in.input.BorrowsHeaders() { // the next chunk is decoded only after this one is processed
+		if in.input.BorrowsHeaders() { // safe, because the next records are decoded only after these are processed
 			b.More.LendHeaders()
 		}
 		t.task.Inputs().SetPrefetchQueue(in.part.Topic, in.queue)
@@ -118,8 +118,8 @@ func (t *assignedTask) behind() bool {
 	return false
 }
 
-// firstSeen returns when the records were first known to be on the broker. A fetch reveals all records up to the
-// partition's end offset.
+// firstSeen returns when the records were first known to be on the broker. That can be before they were fetched,
+// because each fetch response has the partition's end offset.
 func (in *inputState) firstSeen(records []plan.Raw, now int64) int64 {
 	if next := records[len(records)-1].Offset + 1; next > in.seenEnd {
 		in.seenEnd, in.seenAt = max(next, in.end.Load()), now

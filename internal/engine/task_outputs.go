@@ -41,7 +41,7 @@ func (o taskOutputs) OutputOf(to task.Destination) plan.Output {
 			return err
 		}
 	}
-	// The readers of an ordered repartition topic wait for the commit, not for its records: see planVisibility.
+	// Records that the next task sorts by event time do not make a commit urgent by themselves: see planVisibility.
 	visible := o.task.sub.Hop(to.Topic) == nil || !o.app.topics.Load().Internal[to.Topic]
 	return o.app.output(func() kafkaio.Producer {
 		w := o.task.worker()
@@ -50,8 +50,8 @@ func (o taskOutputs) OutputOf(to task.Destination) plan.Output {
 	}, d)
 }
 
-// afterRejection skips a record that a broker has rejected. It runs then on the worker, which counts the record and may
-// write a dead letter. The commit of the input record waits for that dead letter.
+// afterRejection skips a record that a broker has rejected. It runs the function then on the worker, to count the
+// record and perhaps write a dead letter. The input record is committed only together with that dead letter.
 func (w *worker) afterRejection(t *assignedTask, then func() error) {
 	w.committer.rejected.Store(true)
 	w.do(func() {

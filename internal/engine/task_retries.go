@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// retrySlice is how long a worker retries records before it returns to new records and commits. It counts toward
-	// sliceTime, and so is well below that.
+	// retrySlice is how long a worker retries postponed records before it returns to new records and commits. It is
+	// well below sliceTime, the limit on a task's whole turn.
 	retrySlice = sliceTime / 4
-	// rowOverhead is reserved in the row of a record that waits for a retry: for its key, and for record and batch
-	// framing.
+	// rowOverhead is the bytes that are reserved for the key and the batch encoding when a postponed record is stored
+	// as a row, so that the row fits into a changelog record.
 	rowOverhead = 128
 )
 
-// retrying returns the hooks for one task's RetryLater policies. They log at most one line per warnInterval.
+// retrying returns the callbacks for one task's RetryLater policies. They log at most one line per warnInterval.
 func (ts *taskStarter) retrying() task.Retrying {
 	a := ts.app
 	var logged time.Time

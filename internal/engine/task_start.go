@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A taskStarter takes tasks from their assignment to their worker, each on a goroutine of its own.
+// A taskStarter prepares newly assigned tasks and hands them to their workers. Each task gets a goroutine for that.
 type taskStarter struct {
 	app *App
 	// openings and restores are semaphores: see task_start_limits.go.
@@ -28,8 +28,8 @@ type taskStarter struct {
 	firstCommits       *firstCommits
 }
 
-// start prepares a task and hands it to its worker. It waits for before, which the task's previous run closes after its
-// stores. Then it opens and restores the stores, and resumes fetching the inputs.
+// start opens and restores a task's stores, resumes fetching its inputs, and hands the task to its worker. If the task
+// has run here earlier, start first waits for the given channel, which is closed once the old stores are closed.
 func (ts *taskStarter) start(t *assignedTask, before chan struct{}) {
 	a := ts.app
 	err := ts.prepare(t, before)
@@ -190,12 +190,12 @@ func (ts *taskStarter) tryOpen(t *assignedTask) error {
 	return ts.commitFormats(t, changed)
 }
 
-// locate waits for the start offsets of a task's inputs, and returns the origins of those with a committed offset. A
-// restarted task reads its committed offsets again.
+// locate waits for the start offsets of a task's inputs. It returns, by topic, the offsets that are committed, with
+// their metadata. A restarted task reads its committed offsets again.
 //
-// Two kinds of input get an offset committed before any record is processed. One is the inputs of a task with stores: a
-// changelog with records but no committed offsets then proves that the offsets were lost. The other is inputs whose
-// start offset depends on the current time, which after a crash would start later and skip records.
+// In two cases, locate commits a start offset before any record is processed. The first is a task with stores, so that
+// a changelog with records but no committed offsets proves that the offsets were lost. The second is a start offset
+// that depends on the current time, because after a crash it would be later and skip records.
 func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[kafkaio.Partition]*inputState) (map[string]task.Origin, error) {
 	a := ts.app
 	parts := slices.Collect(maps.Keys(inputs))
@@ -240,8 +240,8 @@ func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[k
 	return origins, err
 }
 
-// findWitnesses reads a witness for each input that has no topic id and was read before, because the input may deliver
-// no record in this run. See readWitnesses.
+// findWitnesses finds a witness for each input without a topic id: the offset and checksum of the last record that was
+// read, by which readWitnesses detects a recreated topic. Fetches yield witnesses too, but an input may stay idle.
 func (ts *taskStarter) findWitnesses(t *assignedTask) error {
 	a := ts.app
 	for p, in := range t.inputs() {
@@ -261,7 +261,8 @@ func (ts *taskStarter) findWitnesses(t *assignedTask) error {
 	return nil
 }
 
-// backlogsOf returns the task's inputs that hold records left unread at a rescale, each with its original topic.
+// backlogsOf maps the task's backlog topics to their original topics. A backlog topic holds the records that were still
+// unread when the original got more partitions.
 func (ts *taskStarter) backlogsOf(t *assignedTask) map[string]string {
 	backlogs := map[string]string{}
 	for p, in := range t.inputs() {
@@ -298,7 +299,7 @@ func (ts *taskStarter) commitFormats(t *assignedTask, changed []statestore.Core)
 	return nil
 }
 
-// retentions returns the function for task.Config.Retention. It contacts the cluster only when called with wait.
+// retentions returns the function for task.Config.Retention, which contacts the cluster only if it is told to wait.
 func (ts *taskStarter) retentions(ctx context.Context) task.RetentionOf {
 	a := ts.app
 	if a.cfg.WriteExpiredResults {

@@ -8,13 +8,14 @@ import (
 	"github.com/millrace/millrace/internal/engine/taskstore"
 )
 
-// A starting task first acquires the semaphore taskStarter.openings. With that it opens its stores, checks them against
-// the brokers, and reads short changelogs in small chunks. This work is mostly round trips, so many tasks do it at
-// once. For long changelogs the task switches to the smaller semaphore taskStarter.restores, and so does not hold up
-// tasks with little to read.
+// A starting task first acquires the semaphore taskStarter.openings. While it holds that, it opens its stores, checks
+// them against the brokers, and reads short changelogs. This work is mostly round trips, so many tasks do it at once. A
+// task with long changelogs switches to the semaphore taskStarter.restores, which has fewer slots. It then does not
+// hold up tasks with little to read.
 
 const (
-	// Up to maxOpenings tasks open at once, but only one per shortReadBytes of the memory for reading changelogs.
+	// At most maxOpenings tasks open their stores at once, and fewer if each would get less than shortReadBytes of
+	// memory for reading changelogs.
 	maxOpenings    = 16
 	shortReadBytes = 2 << 20
 	// A task that has waited staleAfter for the semaphore requests its changelogs' offsets again.
@@ -40,8 +41,7 @@ func (t *assignedTask) releaseSemaphore() {
 	}
 }
 
-// awaitRestore waits until a task may read its changelogs. stale reports that the wait was so long that they may have
-// changed.
+// awaitRestore waits until a task may read its changelogs. It reports whether the wait exceeded staleAfter.
 func (ts *taskStarter) awaitRestore(t *assignedTask) (stale bool, err error) {
 	if t.semaphore == ts.restores || t.stores.Progress.Total() <= taskstore.ShortLog {
 		return false, nil
@@ -54,7 +54,7 @@ func (ts *taskStarter) awaitRestore(t *assignedTask) (stale bool, err error) {
 	default:
 	}
 	ts.app.log.Debug("a task waits for other restores", "task", t.id, "records", t.stores.Progress.Total())
-	for _, st := range t.stores.All { // nothing else would free the memory that a standby's stores hold during the wait
+	for _, st := range t.stores.All { // stores from a standby replica hold memory that only a flush frees
 		if !st.FromStandby {
 			continue
 		}

@@ -33,7 +33,8 @@ func (t *assignedTask) noteStateBytes() {
 	t.stateCached.Store(cached)
 }
 
-// noteSpills counts the task's buffers that have spilled to disk, and logs each change since the last commit.
+// noteSpills counts the task's Suppress and EmitEvery buffers whose index no longer fits in memory. It logs each buffer
+// for which that has changed since the last commit.
 func (t *assignedTask) noteSpills() {
 	n := int64(0)
 	for _, st := range t.stores.All {
@@ -82,8 +83,8 @@ const (
 	warnInterval = 10 * time.Minute // between repeated warnings of one task or operator
 )
 
-// warnFutureTime warns if the task's stream time is far ahead of the wall clock. Until the clock catches up, its
-// windows drop all records as late.
+// warnFutureTime warns if the task's stream time is far ahead of the wall clock. Until the wall clock catches up, the
+// task's windows drop all current records as late.
 func (t *assignedTask) warnFutureTime(now time.Time) {
 	at := t.task.StreamTime()
 	if at == plan.NoTime || at-now.UnixMilli() < farAhead.Milliseconds() || now.Sub(t.warned) < warnInterval {

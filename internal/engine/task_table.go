@@ -15,16 +15,16 @@ import (
 )
 
 // A taskTable holds the tasks that are assigned to this instance, and starts and ends them as the group assigns and
-// revokes partitions. App.mu guards its fields.
+// revokes partitions. Each start or restart of a task is a "run", with its own assignedTask. App.mu guards the fields.
 type taskTable struct {
 	app    *App
 	byID   map[assign.TaskID]*assignedTask
 	owners map[kafkaio.Partition]*assignedTask
-	// dormant holds the positions of tasks whose state is on disk: see assign.Copy.
+	// dormant holds the changelog positions of tasks whose stores are closed but still on disk: see assign.Copy.
 	dormant map[assign.TaskID]int64
-	// ended holds, for each task that has run here, the channel that its last run closes after its stores.
+	// ended holds a channel for each task that has run here. It is closed once the last run has closed its stores.
 	ended map[assign.TaskID]chan struct{}
-	// unknown lists partitions that the group assigned before the watcher knew of them.
+	// unknown lists assigned partitions that this instance has not seen in the topic metadata yet.
 	unknown []kafkaio.Partition
 	started startLog
 }
@@ -76,7 +76,7 @@ func (tt *taskTable) assigned(parts []kafkaio.Partition) {
 		case a.closing:
 		case known.Has(p):
 			tt.attach(p, 0, false)
-		default: // the leader saw the topic grow first; the watcher decides whether that is allowed
+		default: // the group leader saw the topic grow first; the watcher checks whether the application allows that
 			tt.unknown = append(tt.unknown, p)
 			a.watcher.checkNow()
 		}
@@ -87,9 +87,9 @@ func (tt *taskTable) assigned(parts []kafkaio.Partition) {
 	a.updateState()
 }
 
-// attach adds a partition to its task, creating the task if needed; advance then starts it. With restart, the task
-// begins after delay and fetches its inputs again, because the batches of the previous run are gone. The caller holds
-// App.mu.
+// attach adds a partition to its task, and creates the task if needed. The method advance starts it later, after the
+// given delay. If restart is set, the task fetches its inputs again, because the batches of the previous run are gone.
+// The caller holds App.mu.
 func (tt *taskTable) attach(p kafkaio.Partition, delay time.Duration, restart bool) {
 	sub := tt.app.topics.Load().Subs[p.Topic]
 	if sub == nil {
@@ -109,9 +109,9 @@ func (tt *taskTable) attach(p kafkaio.Partition, delay time.Duration, restart bo
 	}
 }
 
-// advance starts the waiting tasks that have their required partitions, with all partitions that they have by then. It
-// also gives running tasks the partitions attached since their start. It is called once all partitions of an assignment
-// are attached. The caller holds App.mu.
+// advance starts each waiting task that has all its required partitions. It also gives running tasks the partitions
+// that were attached since their start. It is called once all partitions of an assignment are attached. The caller
+// holds App.mu.
 func (tt *taskTable) advance() {
 	a := tt.app
 	if a.closing {
@@ -219,7 +219,7 @@ func (tt *taskTable) lost(parts []kafkaio.Partition) {
 	a.watcher.checkNow() // the broker may have lost topics as well
 }
 
-// end begins to end a task: with a commit, or with drop without one. The caller holds App.mu.
+// end begins to end a task. The task commits first, unless drop is set. The caller holds App.mu.
 func (tt *taskTable) end(t *assignedTask, drop bool) {
 	was := t.phase
 	t.phase = ending
@@ -233,7 +233,7 @@ func (tt *taskTable) end(t *assignedTask, drop bool) {
 		t.abort()
 		close(t.released)
 		close(t.closed)
-	case restoring: // taskStarter.start sees the new phase
+	case restoring: // taskStarter.start notices the new phase and ends the task
 	case running, ending:
 		if t.handedOver {
 			w := t.worker()

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// replace starts a new run of a failed task after delay, unless the task is ending anyway.
+// replace restarts a failed task after the given delay, unless the task is ending anyway.
 func (tt *taskTable) replace(t *assignedTask, delay time.Duration) {
 	a := tt.app
 	a.mu.Lock()
@@ -37,9 +37,9 @@ func (tt *taskTable) replace(t *assignedTask, delay time.Duration) {
 	tt.advance()
 }
 
-// dropAll ends tasks without a commit and waits until they are released. It also discards their records that are still
-// buffered in producers: another instance may be further along, and old rows would overwrite its state. A producer
-// mixes the records of all its worker's tasks, so the remaining tasks of these workers restart from the last commit.
+// dropAll ends tasks without a commit and waits until they are released. It discards their unsent records, which could
+// overwrite the newer state of the tasks' next owner. To do so it closes the producers of their workers. The other
+// tasks of these workers share those producers, and therefore restart from the last commit.
 func (tt *taskTable) dropAll(gone []*assignedTask) {
 	a := tt.app
 	a.mu.Lock()
@@ -84,7 +84,7 @@ func uncommitted(tasks []*assignedTask) int64 {
 	return n
 }
 
-// releaseAll ends all tasks, with a commit or with drop without one, and waits until their stores are closed.
+// releaseAll ends all tasks, and waits until their stores are closed. The tasks commit first, unless drop is set.
 func (tt *taskTable) releaseAll(drop bool) {
 	a := tt.app
 	stop := context.AfterFunc(a.hard, a.workers.closeProducers)
@@ -111,7 +111,7 @@ func (tt *taskTable) releaseAll(drop bool) {
 	}
 }
 
-// failedUnless returns App.failed, or nil if the failure was already noticed.
+// failedUnless returns the channel App.failed. If noticed is set it returns nil, which a select ignores.
 func (tt *taskTable) failedUnless(noticed bool) <-chan struct{} {
 	if noticed {
 		return nil

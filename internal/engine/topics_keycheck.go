@@ -16,16 +16,17 @@ import (
 	"github.com/millrace/millrace/internal/sys/parallel"
 )
 
-// Records with equal keys reach the same task only if all their producers use the same partitioner. Tasks check each
-// key, and rule out the partitioners that would have put it in another partition. Before a key rules one out, the
-// instance consults the cluster: first the verdicts that other tasks have committed, then a majority vote of unread
-// keys. So the result depends neither on the instance's partitions nor on a stray first record. This happens only a few
-// times in the life of an application.
+// Records with equal keys reach the same task only if all their producers use the same partitioner. To find out which
+// one they use, tasks check each key and rule out the partitioners that would have put it in another partition.
+//
+// One stray record must not rule out the right partitioner. So the instance first consults the cluster: it reads what
+// other tasks have ruled out from their offset metadata, and then lets a sample of unread keys vote. This happens only
+// a few times in the life of an application.
 
 const (
-	// The sample of a topic is this many unread offsets from each of this many partitions.
+	// A topic's sample is up to sampledOffsets unread offsets from each of up to sampledPartitions partitions.
 	sampledOffsets, sampledPartitions = 200, 16
-	// sampleTimeout bounds a worker's wait for the cluster. After that, the current key decides.
+	// sampleTimeout bounds a worker's wait for the cluster. After the timeout, the key being checked decides alone.
 	sampleTimeout = 3 * time.Second
 )
 
@@ -102,8 +103,8 @@ type samplePartition struct {
 	from   int64
 }
 
-// askCluster narrows set by the verdicts that tasks have committed, and then by a vote of unread keys. On an error it
-// returns the set as narrowed so far.
+// askCluster removes from the argument set the partitioners that other tasks have ruled out, and then those that lose
+// the vote of unread keys. On an error it returns the partitioners that are left so far.
 func (k *keyChecks) askCluster(ctx context.Context, g *keyedGroup, set, fits partitioning.Set) (partitioning.Set, error) {
 	known := k.topics.Load()
 	var parts []kafkaio.Partition
@@ -145,7 +146,8 @@ func (k *keyChecks) askCluster(ctx context.Context, g *keyedGroup, set, fits par
 	return set.Vote(slices.Concat(samples...)), err
 }
 
-// sampleKeys returns, for each of the first keys of a partition, which partitioners of set would put it there.
+// sampleKeys reads the first unread keys of a partition. For each key, it returns which of the given partitioners would
+// put the key in that partition.
 func (k *keyChecks) sampleKeys(ctx context.Context, p samplePartition, end int64, set partitioning.Set) (samples []partitioning.Sample, _ error) {
 	topic, seen := k.topics.Load().Topics[p.Topic], map[string]bool{}
 	at := partitioning.Position{Partition: p.Num, Partitions: topic.Partitions, Window: p.source.KeySuffix}

@@ -14,11 +14,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// layoutTimeout bounds a start's wait for the layout topic, unless the start must record fields there.
+// layoutTimeout bounds the wait for the topic with the layout, which describes the application's topics and stores. It
+// does not apply to a write that publishLayout requires.
 const layoutTimeout = 5 * time.Second
 
-// checkRescale fails if a rescale is unfinished, if producers have not adapted to one, or if stored types have lost
-// fields. It returns all topics of the cluster, and the stored layout, if any.
+// checkRescale fails if a rescale (a change of the partition count) is unfinished, if producers still use the old
+// count, or if stored types have lost fields. It returns all topics of the cluster, and the stored layout, if any.
 func (su *topicSetup) checkRescale(ctx context.Context) (map[string]kafkaio.Topic, *layout.Layout, error) {
 	app := su.plan.App
 	all, err := su.cluster.AllTopics(ctx)

@@ -16,11 +16,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Without a layout, a start has no fields to compare with. That is normal after an old release or Kafka Streams, but
-// not after the layout topic was deleted. To tell these cases apart, every commit carries a fingerprint of the fields,
-// which those programs never wrote.
+// At each start, the fields of the stored types are compared with the layout, a description of the application that is
+// saved in a topic. A missing layout is normal if an old release or Kafka Streams ran the application before. But the
+// layout topic may also have been deleted. To detect that, every commit carries a fingerprint (hash) of the fields.
 
-// storedFields returns the encodings with known fields, by changelog and repartition topic. Each repartition topic has an entry.
+// storedFields returns the encodings whose fields are known, by changelog and repartition topic. Each repartition topic
+// has an entry, even if it is empty.
 func storedFields(p *plan.Plan) map[string][]plan.EncodingDescription {
 	all := p.RepartitionFields()
 	for _, s := range p.StoreFields() {
@@ -40,8 +41,8 @@ func fieldsFingerprint(p *plan.Plan) int64 {
 	return storeformat.Hash(string(text))
 }
 
-// checkLostLayout rejects a start without a layout if the latest commit was made with other fields. Earlier commits do
-// not count: an idle task keeps the fingerprint of an old version.
+// checkLostLayout rejects a start without a layout if the latest commit has the fingerprint of other fields. Earlier
+// commits do not count, because the last commit of an idle task may be from an old version of the program.
 func (su *topicSetup) checkLostLayout(ctx context.Context, topics map[string]kafkaio.Topic) error {
 	stored := storedFields(su.plan)
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(stored)), func(name string) bool { return topics[name].Partitions > 0 }) {
@@ -59,8 +60,8 @@ func (su *topicSetup) checkLostLayout(ctx context.Context, topics map[string]kaf
 		"or, if no field that is needed was dropped, renamed or retyped, start once with OnStoreChange = RebuildStore", plan.LayoutTopic(su.plan.App))
 }
 
-// lastMetadata returns the metadata of the committed offsets, and its copies in the last commit headers of the
-// changelogs with fields. The copies survive a loss of the offsets and a change of the inputs.
+// lastMetadata returns the metadata strings of the committed offsets. It adds their copies in the last record of each
+// changelog whose types have fields. The copies survive a loss of the offsets and a change of the inputs.
 func (su *topicSetup) lastMetadata(ctx context.Context, topics map[string]kafkaio.Topic) (metadata []string, err error) {
 	var inputs, logs []kafkaio.Partition
 	for _, sub := range su.plan.Subs {

@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A topicSetup creates and checks the application's topics, and keeps its layout: the description of the application
-// in the cluster, which a rescale and later versions read. The control goroutine owns the fields until the instance
-// has joined the group, and the watcher after that.
+// A topicSetup creates and checks the application's topics. It also maintains the layout: a description of the
+// application's topics and stores that is saved in the cluster, for later versions and for tools. The goroutine of
+// App.control owns the fields until the instance has joined the group, and the watcher after that.
 type topicSetup struct {
 	*env
 	layout *layout.Layout // as stored in the cluster; nil if there is none
-	// layoutUnread is the error from reading the layout. One may exist, and overwriting it would lose its history.
+	// layoutUnread is the error from reading the layout. If it is set, the stored layout must not be overwritten.
 	layoutUnread error
-	fields       map[string][]plan.EncodingDescription // for the next layout: see checkFields
+	fields       map[string][]plan.EncodingDescription // the fields of the stored types: see checkFields
 }
 
 // run creates and checks the application's topics, and publishes them in env.topics.
@@ -60,8 +60,8 @@ func (su *topicSetup) run(ctx context.Context) error {
 	return su.publishLayout(ctx, len(su.fields) > 0)
 }
 
-// keepPartitioning keeps sending windowed keys to the partitions that hold their rows, where the plan would partition
-// them differently. It fails if a join would then miss matching rows.
+// keepPartitioning handles stores whose windowed keys an earlier version partitioned differently than the plan would.
+// It keeps sending such keys to the partitions that hold their rows, and fails if a join would then miss matches.
 func (su *topicSetup) keepPartitioning(ctx context.Context, known *topics.Set) error {
 	for _, other := range su.plan.OtherPlacings() {
 		stores, err := layout.Placed(ctx, su.cluster, su.plan, other, known.Topics)

@@ -23,12 +23,12 @@ var ErrTopicDeleted = errors.New("a topic that the application needs was deleted
 // yet know a topic that another has reported.
 const goneAfter = 3
 
-// A watcher detects topics that were created, deleted or given more partitions. Any goroutine may use checkNow and
-// witnesses; the rest belongs to the goroutine of run.
+// A watcher detects topics that were created, deleted or given more partitions. Any goroutine may use checkNow and the
+// field witnesses. Only the goroutine of the method run uses the rest.
 //
-// The Kafka client could follow patterns itself, but it would subscribe to a topic before anyone has checked that the
-// internal and co-partitioned topics still fit. A new topic is assigned only once all members know it, so no task moves
-// just because one member saw it first.
+// The Kafka client could follow topic patterns itself, but it would subscribe to a new topic before anyone has checked
+// its partition count. The group assigns a new topic only once all members know it, so no task moves just because one
+// member saw it first.
 type watcher struct {
 	app       *App
 	wake      chan struct{} // capacity 1: see checkNow
@@ -68,7 +68,7 @@ func (w *watcher) check(ctx context.Context) error {
 		return err
 	}
 	known := a.topics.Load()
-	for topic := range known.Backlogs { // they do not change while the application runs
+	for topic := range known.Backlogs { // backlog topics, which a rescale leaves, do not change while the application runs
 		found[topic] = known.Topics[topic]
 	}
 	for topic, internal := range known.Internal {
@@ -97,10 +97,10 @@ func (w *watcher) check(ctx context.Context) error {
 	now.Limits = topics.LimitsOf(ctx, a.cluster, a.plan, a.cfg.Policies, a.log)
 	w.logChanges(known, now)
 	w.adopt(ctx, now)
-	return a.setup.publishLayout(ctx, false) // the fields were recorded at the start
+	return a.setup.publishLayout(ctx, false) // not required, because the start has already recorded the types' fields
 }
 
-// countMissing updates missing. It fails if a topic that is read by name is gone.
+// countMissing updates w.missing. It fails if a topic that is read by name is gone.
 func (w *watcher) countMissing(known *topics.Set, found map[string]kafkaio.Topic) error {
 	for topic := range known.Topics {
 		if !known.Reads(topic) {
@@ -141,7 +141,7 @@ func (w *watcher) gone(topic string) bool { return w.missing[topic] >= goneAfter
 func (w *watcher) unchanged(known *topics.Set, found map[string]kafkaio.Topic, m plan.Matches) bool {
 	for topic, is := range found {
 		was, ok := known.Topics[topic]
-		if w.missing[topic] > 0 { // a new topic with the same name
+		if w.missing[topic] > 0 { // the topic was recreated with another id
 			if w.gone(topic) {
 				return false
 			}
@@ -166,8 +166,8 @@ func (w *watcher) unchanged(known *topics.Set, found map[string]kafkaio.Topic, m
 	return true
 }
 
-// reconcile adjusts a survey: it keeps the pattern matches whose deletion is not yet certain, and removes those that
-// are gone. If a removed topic was recreated, the next check finds the new one.
+// reconcile adjusts the topics in s that match patterns. It keeps those whose deletion is not yet certain, and removes
+// those that are gone. If a removed topic was recreated, the next check finds the new one.
 func (w *watcher) reconcile(known *topics.Set, s *topics.Survey) {
 	for topic := range known.Globals {
 		if w.missing[topic] > 0 {

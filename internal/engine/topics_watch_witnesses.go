@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 )
 
-// findTimeout bounds the wait for a partition, whose topic may have been deleted since it was listed.
+// findTimeout bounds the lookup of a record, because its topic may have been deleted since it was listed.
 const findTimeout = 10 * time.Second
 
 // readWitnesses detects recreated topics on brokers without topic ids. For each partition that the instance reads, it
@@ -25,7 +25,7 @@ type readWitnesses struct {
 	of map[kafkaio.Partition]witnessPair
 }
 
-// A witnessPair holds the witness to check next, and the latest one, which replaces it after a successful check.
+// A witnessPair holds two witnesses of a partition. The old one is checked next, and the latest one then replaces it.
 type witnessPair struct{ old, latest topicidentity.Record }
 
 func (r *readWitnesses) note(p kafkaio.Partition, w topicidentity.Record) {

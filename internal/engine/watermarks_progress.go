@@ -14,12 +14,12 @@ import (
 // longStall is how long a watermark may stand still before a warning is logged.
 const longStall = 10 * time.Second
 
-// WatermarkProgress is the progress of the writers of a repartition topic whose event-time order this instance
-// restores.
+// WatermarkProgress is the watermark of a repartition topic whose records this instance sorts by event time. The
+// watermark is the event time that the topic's writers, which are upstream tasks, have reached.
 type WatermarkProgress struct {
 	Topic string
-	// Time is the event time that all writers with unread input have reached, in ms since the Unix epoch. It is NoTime
-	// if one has not started.
+	// Time is the watermark, in ms since the Unix epoch. Writers without unread input do not count. It is NoTime if a
+	// writer has not started.
 	Time int64
 	// HeldBy is the input that is furthest behind, and Stalled is how long the watermark has not advanced.
 	HeldBy  kafkaio.Partition
@@ -41,7 +41,7 @@ func (a *App) Watermarks() (list []WatermarkProgress) {
 	return list
 }
 
-// publish makes the watermarks of a round available to Watermarks, and warns of one that stands still.
+// publish makes newly computed watermarks available to App.Watermarks, and warns of one that stands still.
 func (m *watermarker) publish(marks map[string]order.Watermark, now time.Time) {
 	was := m.app.Watermarks()
 	var list []WatermarkProgress

@@ -22,21 +22,22 @@ const (
 	sliceTime    = 10 * time.Millisecond
 )
 
-// burstRecords is the number of records from which a burst (see kafkaio.BurstProducer) pays off.
+// burstRecords is the least number of records for which a burst pays off. In a burst, the producer appends records
+// without locking for each: see kafkaio.BurstProducer.
 const burstRecords = 128
 
-// A worker runs its tasks one at a time on one goroutine, and commits them together. Other goroutines send it messages
-// with do, which it runs in order.
+// A worker runs its tasks one at a time on one goroutine, and commits them together. Other goroutines send it messages,
+// which are functions that the method do puts into its inbox. The worker runs them in order.
 type worker struct {
 	app       *App
 	number    int // its index in the pool
 	out       workerProducer
 	committer committer
-	load      int // the number of tasks whose home it is; guarded by App.mu
+	load      int // the number of tasks whose assignedTask.home is this worker; guarded by App.mu
 
 	wake chan struct{} // capacity 1: something was added to inbox or ready
 
-	watched  atomic.Int64 // until when a client watches its commits, in ns since the Unix epoch
+	watched  atomic.Int64 // until when a query follows its tasks' changes, in ns since the Unix epoch
 	trimming atomic.Bool  // a call of trim is in the inbox
 
 	mu     sync.Mutex
@@ -54,16 +55,16 @@ type worker struct {
 	pacer         commitpacing.Pacer
 	visible       bool // somebody can see the uncommitted work: see commit_pacing.go
 	demands       []*commitDemand
-	demandedAt    time.Time // when the next commit on demand may begin; zero: none is needed
+	demandedAt    time.Time // when the next commit that a query or a task waits for may begin; zero: none waits
 	flushAt       time.Time // the next check for stores to flush
-	flushBy       time.Time // the deadline of a flush in chunks; zero: none is running
+	flushBy       time.Time // the deadline of a flush that is done in several steps; zero: none is running
 	tickAt        int64     // no task is due before this, in ms since the Unix epoch
 	dirty         int64
 	slice         int  // the current size of a slice, in records
 	producerFull  bool // as of the last processNext
 	loadCheckedAt time.Time
 	turns         turnTimer
-	failure       error // why the tasks restart once inFlight has ended
+	failure       error // if set, the tasks restart once the commit in flight has ended
 	restartDelay  restartDelay
 }
 
@@ -112,7 +113,7 @@ func (w *worker) run(ctx context.Context) {
 		if busy {
 			w.slice = nextSlice(w.slice, now.Sub(began))
 		}
-		ticks := now.UnixMilli() != began.UnixMilli() // one tick per millisecond is enough for a busy worker
+		ticks := now.UnixMilli() != began.UnixMilli() // a busy worker checks its timers at most once per millisecond
 		began = time.Time{}
 		if !w.app.paused.Load() {
 			if ticks {
@@ -192,7 +193,7 @@ func (w *worker) processNext(now time.Time) bool {
 	}
 	producer, paced := w.out.producer.(kafkaio.PacedProducer)
 	if w.producerFull = paced && producer.Full(w.wake); w.producerFull {
-		w.slice = 1 // a full slice of large records could far exceed the capacity that frees up
+		w.slice = 1 // a full slice of large records could overfill the producer again
 		return false
 	}
 	if now.Sub(w.loadCheckedAt) >= loadInterval {
@@ -204,17 +205,17 @@ func (w *worker) processNext(now time.Time) bool {
 		return false
 	}
 	if !t.started || t.halted() {
-		return true // start and resume schedule it again
+		return true // the task is scheduled again when it starts or resumes
 	}
 	if w.process(t, now) {
 		w.requeue(t)
 		return true
 	}
 	t.queued.Store(false)
-	if t.refillable() { // a batch arrived after process looked, and before queued was cleared
+	if t.refillable() { // a batch has just arrived, and t.queued kept the task from being scheduled
 		t.schedule()
 	} else {
-		t.pauseFull() // the task may be waiting for another input that the fetch loop has yet to poll
+		t.pauseFull() // unblocks the fetch loop, since the task may be waiting for another input
 	}
 	return true
 }
@@ -256,7 +257,7 @@ func (w *worker) process(t *assignedTask, now time.Time) bool {
 	if t.needsWatermarks {
 		t.noteWaits()
 	}
-	if ended, moved := t.notePositions(), t.task.Moved(); n == 0 && !ended && !moved { // a batch may end with undecodable records
+	if ended, moved := t.notePositions(), t.task.Moved(); n == 0 && !ended && !moved { // skipping undecodable records is progress too
 		return t.task.Unfinished()
 	}
 	t.processed.Add(int64(n))
@@ -320,7 +321,7 @@ func (w *worker) start(t *assignedTask) {
 	w.stopMisplaced(t)
 }
 
-// end releases a task: after committing its work, or with drop at once.
+// end releases a task. It first commits the task's work, unless drop is set.
 func (w *worker) end(t *assignedTask, drop bool) {
 	if isClosed(t.released) {
 		return

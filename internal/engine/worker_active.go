@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/debug/invariant"
 )
 
-// Under a steady load a worker runs out of records after each fetch, and then looks for tasks to commit. To keep that
-// cheap, it looks only at worker.active. Any other task stays inactive until it runs again.
+// A worker looks for tasks to commit whenever it runs out of records, which can be after each fetch. To keep that
+// cheap, it looks only at the list worker.active. A task with nothing to commit leaves the list until it runs again.
 
 // activate adds an inactive task to worker.active.
 func (w *worker) activate(t *assignedTask) {

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// When very many rows fall due at once, a task becomes "unfinished" (task.Task.Unfinished) and emits one chunk of them
-// per turn. Between chunks the worker commits, waits for memory and runs other tasks, just as between slices. Meanwhile
-// the task reports the position before the triggering record, so that lag, queries and downstream watermarks wait for
-// all results.
+// One record can make very many results due, for example by closing millions of windows. The task is then "unfinished"
+// (task.Task.Unfinished), and emits the results in chunks. Between chunks the worker commits, waits for memory and runs
+// other tasks. Meanwhile the task reports that record as unprocessed, so that lag, queries and downstream tasks wait
+// for all results.
 
 const (
-	// A chunk has one row per memoryPerRow bytes of a worker's share of the memory limit. A deleted row takes a tenth
-	// of that.
+	// A chunk has one row per memoryPerRow bytes of a worker's share of the memory limit. Until its commit, the
+	// deletion of a row takes about a tenth of memoryPerRow.
 	memoryPerRow               = 4 << 10
 	minChunkRows, maxChunkRows = 1 << 10, 1 << 16
-	// logAfterChunks is the number of chunks from which such a run is logged.
+	// logAfterChunks is the least number of consecutive chunks that is logged.
 	logAfterChunks = 8
 )
 
@@ -55,7 +55,7 @@ func (w *worker) runChunk(t *assignedTask, now time.Time) {
 	}
 }
 
-// holdPositions makes a task that starts unfinished report its last records as unprocessed.
+// holdPositions moves the reported position of each input back by one, for a task that is unfinished at its start.
 func (t *assignedTask) holdPositions() {
 	for _, in := range t.inputs() {
 		if at := in.committed.Load(); at > 0 {

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// flushChecks is how often a worker checks all its stores per Config.BaseLagTime, at most.
+	// flushChecks is the most times that a worker checks all its stores within one Config.BaseLagTime.
 	flushChecks = 32
-	// flushPause is the time left for records between two chunks of a flush.
+	// flushPause is the time left for records between two steps of a flush.
 	flushPause = 4 * sliceTime
 )
 
-// flushOld flushes the stores that are due, or will be before the next check. The stores of all tasks fall due
-// together, and each flush waits for the disk. So a worker that keeps up with its input flushes in chunks of sliceTime,
-// for at most a quarter of BaseLagTime.
+// flushOld flushes (makes durable) the stores whose last flush will be Config.BaseLagTime ago by the next check. The
+// stores of all tasks fall due together, and each flush waits for the disk. So a worker that keeps up with its input
+// flushes in steps of sliceTime, with pauses between them. After a quarter of BaseLagTime it stops pausing.
 func (w *worker) flushOld(now time.Time) {
 	if now.Before(w.flushAt) {
 		return

@@ -6,15 +6,15 @@ import "slices"
 
 // A running task can move to another worker, along with its stores, queues and counters. It stops, commits, and is then
 // handed over, so that it leaves nothing in the producer or transaction of its old worker. workerPool.placeOf decides
-// where it belongs.
+// which worker a task belongs to.
 
 // A moveState is the stage of a task's move to another worker.
 type moveState int
 
 const (
 	staying   moveState = iota
-	stopping            // it takes no records and no messages until its commit has ended
-	inTransit           // its new worker has yet to take it
+	stopping            // the task processes nothing until its commit has ended
+	inTransit           // the task is handed over, and its new worker has not called adopt yet
 )
 
 // worker returns the worker that the task currently runs on. Only handOver moves a task to another worker. It does so
@@ -37,7 +37,7 @@ func (t *assignedTask) do(fn func(*worker)) {
 	})
 }
 
-// halted reports whether a task takes neither records nor punctuations.
+// halted reports whether a task has stopped processing, because it is ending or moving.
 func (t *assignedTask) halted() bool { return t.leaving || t.discarded || t.move != staying }
 
 // stopMisplaced begins to move the tasks that belong to other workers.
@@ -45,7 +45,7 @@ func (w *worker) stopMisplaced(tasks ...*assignedTask) {
 	for _, t := range tasks {
 		if !t.halted() && w.app.workers.placeOf(t) != w {
 			t.move, w.moving = stopping, append(w.moving, t)
-			t.touch() // forces a commit, in case its only output was a dead letter
+			t.touch() // forces a commit: the task may have written a dead letter and nothing else
 		}
 	}
 }

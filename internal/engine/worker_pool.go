@@ -37,7 +37,7 @@ func (wp *workerPool) placeTasks() {
 	}
 }
 
-// closeProducers closes all producers for good, which unblocks workers that wait for a full one.
+// closeProducers closes all producers permanently, which unblocks workers that wait for room in their producer.
 func (wp *workerPool) closeProducers() {
 	for _, w := range wp.all {
 		w.out.close()
@@ -58,8 +58,8 @@ func (wp *workerPool) wakeWaiting() {
 // trimInterval is the minimum time between two passes of trimCaches.
 const trimInterval = 100 * time.Millisecond
 
-// trimCaches makes all workers trim their stores' caches if the budget is tight. An idle store would not notice that
-// others grow.
+// trimCaches makes all workers trim their stores' caches if the memory budget is tight. An idle store would otherwise
+// keep its cache while other stores need the memory.
 func (wp *workerPool) trimCaches(now time.Time) {
 	if !wp.app.memory.budget.Crowded() || !wp.app.memory.trimmed.due(now, trimInterval) {
 		return

@@ -19,16 +19,16 @@ import (
 // after a failure.
 type workerProducer struct {
 	app    *App
-	number int // the worker's
+	number int // the worker's index in the pool
 	// mu is worker.mu, and guards the fields below. Only the worker's goroutine replaces the producer, so that goroutine
 	// reads producer, txn and txnTimeout without the lock.
 	mu         *sync.Mutex
 	producer   kafkaio.Producer
 	txn        kafkaio.TransactionalProducer // producer under exactly-once, else nil
 	txnTimeout time.Duration
-	replaced   chan struct{} // closed when producer is replaced
-	closed     bool          // for good
-	cut        bool          // producer was closed because tasks are dropped, and worker.renew follows
+	replaced   chan struct{} // closed when the producer is replaced
+	closed     bool          // the App is closing, so no new producer is opened
+	cut        bool          // set by cutOff
 }
 
 // open opens a new producer.
@@ -64,7 +64,8 @@ func (p *workerProducer) close() {
 	p.producer.Close()
 }
 
-// cutOff closes the producer because tasks are dropped. Until worker.renew, the worker attributes all failures to that.
+// cutOff closes the producer, to discard the unsent records of tasks that end without a commit. The worker ignores the
+// resulting failures until worker.renew has opened a new producer.
 func (p *workerProducer) cutOff() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -100,7 +101,8 @@ func (p *workerProducer) awaitAcks() error {
 	return kafkaio.ErrClosed
 }
 
-// appendChanges appends a write buffer to the store's changelog. The last record gets lastHeaders, if they fit.
+// appendChanges appends a store's changes to its changelog. The last record carries lastHeaders, unless they would make
+// it too large for the topic.
 func (p *workerProducer) appendChanges(st *taskstore.Store, layer *statestore.WriteBuffer, lastHeaders []plan.Header) error {
 	d, left := st.Changelog, layer.Len()
 	if producer, ok := p.producer.(kafkaio.BurstProducer); ok && left >= burstRecords {

@@ -23,7 +23,7 @@ const failuresResetAfter = 2 * time.Minute
 
 // fail handles an error on the worker's goroutine: it restarts the worker's tasks, or ends the App.
 func (w *worker) fail(err error) {
-	if w.out.isCut() { // renew follows
+	if w.out.isCut() { // the producer was closed on purpose, and worker.renew restarts the tasks
 		for _, t := range w.tasks {
 			t.discard()
 		}
@@ -45,7 +45,7 @@ func (w *worker) fail(err error) {
 	for _, t := range w.tasks {
 		t.discard()
 	}
-	if w.inFlight == nil { // otherwise finishCommit restarts them
+	if w.inFlight == nil { // otherwise finishCommit restarts the tasks
 		w.restart()
 	}
 }
@@ -107,7 +107,7 @@ func (b *restartDelay) next(now time.Time) time.Duration {
 	return restartBackoff.Delay(b.failures)
 }
 
-// startAgain replaces each of the worker's tasks with a new run, which starts after delay.
+// startAgain restarts each of the worker's tasks after the given delay.
 func (w *worker) startAgain(delay time.Duration) {
 	for _, t := range slices.Clone(w.tasks) {
 		t.discard()
@@ -119,7 +119,8 @@ func (w *worker) startAgain(delay time.Duration) {
 	w.app.updateState()
 }
 
-// renew follows workerProducer.cutOff. It opens a new producer, and restarts the remaining tasks from the last commit.
+// renew is called after workerProducer.cutOff has closed the producer. It opens a new producer, and restarts the
+// worker's remaining tasks from the last commit.
 func (w *worker) renew() {
 	w.failure = nil
 	w.mu.Lock()

@@ -9,10 +9,11 @@ import (
 	"github.com/millrace/millrace/internal/engine/task"
 )
 
-// A worker may have a thousand tasks and only a few records for one of them. So it visits all tasks only when
-// worker.tickAt shows that one may be due. All code that runs a task must call updateTick afterwards.
+// A worker may have a thousand tasks, and visiting them all after every few records would be costly. So worker.tickAt
+// holds the earliest time at which any task may be due. All code that runs a task must call updateTick afterwards.
 
-// dueAt returns when the task's next punctuation is due or its wait for an input ends, in ms since the Unix epoch.
+// dueAt returns the earlier of two times, in ms since the Unix epoch: when the task's next punctuation (a periodic
+// callback) is due, and when the task stops waiting for an empty input.
 func (t *assignedTask) dueAt() int64 {
 	if t.halted() {
 		return task.Never
@@ -26,8 +27,8 @@ func (w *worker) updateTick(tasks ...*assignedTask) {
 	}
 }
 
-// untilDue returns how long the worker may sleep: until the next commit or punctuation, or the end of a task's wait for
-// an input. A commit in flight wakes the worker itself.
+// untilDue returns how long the worker may sleep before a commit, a flush or a task is due. It ignores commits and
+// flushes while a commit is in flight, because the end of that commit wakes the worker.
 func (w *worker) untilDue(now time.Time) time.Duration {
 	d := w.app.cfg.CommitInterval
 	if w.inFlight == nil {
@@ -76,7 +77,7 @@ func (w *worker) tick(now time.Time) {
 			if w.afterRun(t); t.task.Unfinished() {
 				t.schedule()
 			}
-			if w.spreadIfBehind(time.Now()) { // the other tasks punctuate on their home workers
+			if w.spreadIfBehind(time.Now()) { // the remaining tasks move to other workers, and punctuate there
 				w.tickAt = 0
 				return
 			}

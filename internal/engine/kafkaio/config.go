@@ -39,8 +39,8 @@ type Config struct {
 	// ReadMemory is the memory, in bytes, that one fetch of a [Reader] may take after decoding. Fetches shrink if
 	// batches expand when they are decoded, but always return at least one batch. Default: 64 MiB.
 	ReadMemory int64
-	// Linger is how long a batch may wait for more records, and how long a fetch may be delayed in a steady flow.
-	// [NoLinger] turns both off. Default: 5ms.
+	// Linger is how long a batch may wait for more records. It is also how long a fetch may be delayed while records
+	// arrive steadily. [NoLinger] turns both off. Default: 5ms.
 	Linger time.Duration
 	// TransactionLinger is the linger of transactional producers, unless Linger or a client option sets one. It can be
 	// long, because a commit sends all batches. Default: as for other producers.
@@ -181,8 +181,8 @@ func (c *Config) dialRetriable(ctx context.Context, network, address string) (ne
 	return nil, watchdog.DialError(network, err.Error())
 }
 
-// clientLog logs franz-go's messages at debug level. Everything that matters to the application also reaches it as an
-// error or an event.
+// clientLog logs franz-go's messages at debug level. That is enough, because important problems also reach the
+// application as errors or callbacks.
 type clientLog struct{ log *slog.Logger }
 
 func (l clientLog) Level() kgo.LogLevel {

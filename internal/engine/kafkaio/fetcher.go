@@ -18,9 +18,9 @@ import (
 )
 
 // A fetcher fetches the batches of a member's partitions. A [fetchstate.Set] decides what to fetch. The fetcher runs
-// one goroutine per broker connection, which sends the Set's requests (runConn), and one per topic whose leaders are
-// being looked up (lookUpLeaders). Each connection is at most one response ahead of Poll. In a steady flow, a
-// [fetchpacing.Pacer] makes the connections rest between fetches.
+// one goroutine per broker connection (runConn), and one per topic whose leaders are being looked up (lookUpLeaders).
+// Each connection is at most one response ahead of Poll. While records arrive steadily, a [fetchpacing.Pacer] delays
+// fetches so that each returns more records.
 type fetcher struct {
 	kafka        *Kafka
 	size         *fetchSize
@@ -32,13 +32,13 @@ type fetcher struct {
 	wg           sync.WaitGroup
 	ended        context.Context
 	ready        chan struct{} // capacity 1: there may be something to poll
-	inUse        chan struct{} // closed when client is set
+	inUse        chan struct{} // closed once the method use has set the client
 	client       *kgo.Client   // the group's client
 
 	maxWait time.Duration
 	minWant int32
 	decoder decoder
-	counted bool // a hook counts the bytes of fetches
+	counted bool // a user's franz-go hook counts the bytes of fetches
 
 	mu     sync.Mutex
 	closed bool
@@ -47,7 +47,7 @@ type fetcher struct {
 	conns  map[fetchstate.Conn]chan struct{} // capacity 1: wakes the goroutine of a connection
 }
 
-// newFetcher returns a fetcher, which sends no request until use is called.
+// newFetcher returns a fetcher, which sends no request until its method use is called.
 func newFetcher(k *Kafka, size *fetchSize, cfg *MemberConfig) *fetcher {
 	ctx, cancel := context.WithCancel(k.ctx)
 	var period time.Duration
@@ -327,7 +327,7 @@ func (f *fetcher) begin(at map[Partition]Position) map[string]map[int32]kgo.Offs
 	return map[string]map[int32]kgo.Offset{}
 }
 
-// stop unblocks handlers and ends polls. It does not wait.
+// stop ends polls, and lets waiting rebalance callbacks run. It does not wait for the goroutines.
 func (f *fetcher) stop() {
 	f.gate.end()
 	f.mu.Lock()

@@ -30,13 +30,13 @@ type Kafka struct {
 	budget       *budget
 	reachability *reachability
 	lead         *leaders
-	readLead     *leaders        // separate for readers, because a client learns broker addresses only from its own requests
+	readLead     *leaders        // a separate cache for readers, because a client learns broker addresses only from its own requests
 	ctx          context.Context // ends with Close
 	cancel       context.CancelFunc
 
 	limits sync.Map // batch size limits in bytes: int32 by topic
 
-	batches   bool // false: producers use the fallback path
+	batches   bool // producers build their own batches; if false, franz-go builds them
 	send      sendConfig
 	producers sync.WaitGroup
 
@@ -45,7 +45,7 @@ type Kafka struct {
 
 	watchdog *watchdog.Watchdog
 
-	guard   guard                   // wraps the connections of all clients
+	guard   guard                   // blocks writes while the member may have lost its partitions
 	current atomic.Pointer[session] // the member's session, after its first assignment
 
 	mu      sync.Mutex
@@ -143,7 +143,7 @@ func Open(cfg Config) (*Kafka, error) {
 	}
 	k.group = groupAdmin{client: k.main, group: cfg.Group}
 	k.lead, k.readLead = newLeaders(k.main), newLeaders(k.reads)
-	var needs string // the option that requires the fallback path, if any
+	var needs string // the option that requires franz-go to build the batches, if any
 	if k.send, needs, err = newSendConfig(k.main); err != nil {
 		k.Close()
 		return nil, fmt.Errorf("kafka client: %w", err)
@@ -163,7 +163,8 @@ func (k *Kafka) client(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error
 	return k.clientAfter(ctx, more)
 }
 
-// clientAfter creates a client with the options before, Config.Extra, and after, in that order.
+// clientAfter creates a client. It applies the options in this order: the argument before, Config.Extra, the argument
+// after.
 func (k *Kafka) clientAfter(ctx context.Context, before []kgo.Opt, after ...kgo.Opt) (*kgo.Client, error) {
 	opts := append(k.cfg.options(), kgo.WithContext(ctx), kgo.WithHooks(k.reachability))
 	return k.watchdog.NewClient(slices.Concat(opts, before, k.cfg.Extra, after))
@@ -176,7 +177,7 @@ func (k *Kafka) NewClient(more ...kgo.Opt) (*kgo.Client, error) {
 }
 
 // produceOptions returns the options for a producing client. They turn off franz-go's limit on buffered records, which
-// costs a goroutine for each waiting record; budget replaces it.
+// costs a goroutine for each waiting record. Kafka.budget limits the buffered bytes instead.
 func (k *Kafka) produceOptions() []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.RequiredAcks(kgo.AllISRAcks()),

@@ -43,8 +43,8 @@ type Cluster interface {
 	AllTopics(ctx context.Context) (map[string]Topic, error)
 	// CreateTopics creates topics. It is not an error if a topic already exists.
 	CreateTopics(ctx context.Context, topics []NewTopic) error
-	// Uncreated returns the given topics that the controller does not have, or that the client may not create. The
-	// controller knows a new topic before the brokers list it.
+	// Uncreated returns those of the given topics that the controller does not have, or that the client may not create.
+	// Unlike Topics, it does not miss a topic that is so new that the brokers do not list it yet.
 	Uncreated(ctx context.Context, names []string) ([]string, error)
 	// TopicConfig returns the value of a topic config, or "" if it is unset or the client may not read it.
 	TopicConfig(ctx context.Context, topic, key string) (string, error)
@@ -64,14 +64,14 @@ type Cluster interface {
 	// Ends returns the last stable offset of each partition with the current leader epoch, which is -1 if the broker
 	// does not report it.
 	Ends(ctx context.Context, parts []Partition) (map[Partition]Position, error)
-	// Settled reads the high watermarks of partitions, waits until no transaction is open before them, and returns
-	// them. If it has to wait, it first calls waits, which may be nil, with the partitions that have open transactions.
+	// Settled reads the high watermarks of partitions, and returns them once no transaction is open below them. Before
+	// any wait, it passes the partitions with open transactions to the function waits, which may be nil.
 	Settled(ctx context.Context, parts []Partition, waits func(open []Partition)) (map[Partition]Position, error)
-	// Since returns the position of the first record with a timestamp at or after ms, in ms since the Unix epoch. The
-	// offset is -1 if there is no such record.
+	// Since returns the position of the first record whose timestamp is at least the given one, in ms since the Unix
+	// epoch. The offset is -1 if there is no such record.
 	Since(ctx context.Context, p Partition, ms int64) (Position, error)
-	// EpochEnd sends OffsetForLeaderEpoch. It returns the highest leader epoch of a partition that does not exceed
-	// epoch, with that epoch's end offset. Both are -1 if unknown.
+	// EpochEnd sends OffsetForLeaderEpoch. It returns the partition's latest leader epoch that is not above the given
+	// one, and the offset at which that epoch ends. Both are -1 if unknown.
 	EpochEnd(ctx context.Context, p Partition, epoch int32) (Position, error)
 	// DeleteRecords deletes the records before the given offsets.
 	DeleteRecords(ctx context.Context, before map[Partition]int64) error
@@ -93,12 +93,13 @@ type Cluster interface {
 	// CheckTransactionLog returns [ErrNoTransactions] if the cluster has too few brokers to create or write the
 	// transaction coordinators' log. It is used to explain why Begin hangs for a transactional id.
 	CheckTransactionLog(ctx context.Context, id string) error
-	// Fence aborts the open transactions of the ids prefix+from, prefix+(from+1) and so on, for as long as the cluster
-	// knows these ids. Their processes are gone, and readers should not have to wait for the transaction timeout.
+	// Fence aborts the open transactions of a dead process, so that consumers need not wait for their timeout. The
+	// transactional ids are prefix plus a number. Fence counts up, starting at the argument from, until it reaches a
+	// run of ids that the cluster does not know.
 	Fence(ctx context.Context, prefix string, from int) error
-	// Join joins the group. Handlers are called until Leave has returned.
+	// Join joins the group. The callbacks in cfg may be called until Member.Leave has returned.
 	Join(cfg MemberConfig) (Member, error)
-	// Read opens a reader for the offsets from up to end of one partition. id is the topic id.
+	// Read opens a reader for the offsets [from, end) of one partition. The argument id is the topic id.
 	Read(p Partition, id [16]byte, from, end int64) Reader
 	// Find reports what a partition holds at an offset.
 	Find(ctx context.Context, p Partition, offset int64) (topicidentity.Finding, error)
@@ -133,15 +134,15 @@ type Topic struct {
 // A NewTopic describes a topic to create.
 type NewTopic = newtopic.Topic
 
-// A Batch holds the records of one partition from one fetch. The receiver owns it. Its bytes are reused only after
-// Buffer is returned, and its Records slice only after [Member.Recycle].
+// A Batch holds the records of one partition from one fetch. The caller of Poll owns it. To allow the reuse of its
+// memory, that caller calls Buffer.Return for the keys and values, and [Member.Recycle] for the Records slice.
 type Batch struct {
 	Partition Partition
 	Records   []plan.Raw         // in offset order; not empty
 	More      *batch.Unread      // further records, not yet decoded, if MemberConfig.Piece is set; may be nil
 	Buffer    *batch.FetchBuffer // the pooled memory of the keys and values; nil if it is not pooled
 	Next      int64              // the offset to fetch next; transaction markers and compaction leave gaps
-	Epoch     int32              // leader epoch of the batch before Next, which may be a marker
+	Epoch     int32              // leader epoch of the last record or transaction marker before Next
 	End       int64              // the partition's last stable offset at the time of the fetch
 	Bytes     int64              // approximate memory of Records and More
 }
@@ -159,12 +160,11 @@ type MemberConfig struct {
 	// same for one partition in it. Fetches shrink if batches expand when they are decoded, but always return at least
 	// one batch. 0: no limit.
 	FetchMemory, PartitionMemory int64
-	// Room returns the memory that is left for batches that Poll has not returned yet. It limits a response in which
-	// partitions exceed PartitionMemory because their batches are larger than that. If it is nil, only FetchMemory
-	// applies.
+	// Room returns how much memory is free for further batches. It limits a response in which partitions exceed
+	// PartitionMemory because a single batch is larger than that. If Room is nil, only FetchMemory applies.
 	Room func() int64
-	// Piece is the most records of a [Batch] that are decoded in advance, and the most that its More decodes at a time.
-	// 0: all are decoded in advance.
+	// Piece is the most records of a [Batch] that are decoded at a time. The first piece is in Batch.Records, and
+	// Batch.More decodes the others on demand. 0: all records are in Batch.Records.
 	Piece int
 
 	// Begin returns the start positions of new partitions. It is called after Assigned and before they are fetched, and
@@ -188,8 +188,8 @@ type MemberConfig struct {
 	// Silent is called when records or offsets are held back because the group has not responded for a session timeout,
 	// and may have reassigned the partitions. It must not block, and may be nil.
 	Silent func()
-	// Rested is called when fetch pacing starts a rest, during which records wait at the brokers for up to FetchPeriod.
-	// It must not block. If it is nil, fetches are not paced.
+	// Rested is called when the member delays a fetch by up to FetchPeriod, so that more records collect at the
+	// brokers. It must not block. If it is nil, fetches are never delayed.
 	Rested func()
 	// FetchPeriod is the time between two fetches in a steady flow. It is ignored if the program has set a linger.
 	// Default: the producer's linger, at most 10 ms.
@@ -205,8 +205,8 @@ type Subscription struct {
 // A Member is this process's membership in its group. Its methods may be called concurrently, but Poll only by one
 // goroutine at a time.
 type Member interface {
-	// Poll waits for records and returns the fetched batches. No handler of MemberConfig runs until Delivered is
-	// called. The error is the context's error, ErrClosed, or an error that has stopped the partitions it names.
+	// Poll waits for records and returns the fetched batches. No rebalance callback runs until Delivered is called. The
+	// error is the context's error, ErrClosed, or an error that names partitions that it has stopped.
 	Poll(ctx context.Context) ([]Batch, error)
 	// Delivered reports that the batches from Poll have been handed to their tasks.
 	Delivered()
@@ -223,11 +223,11 @@ type Member interface {
 	// Commit commits offsets. It waits for a rebalance in progress, and retries for as long as the member owns the
 	// partitions. Partitions that it has lost are skipped.
 	Commit(ctx context.Context, offsets map[Partition]Position) error
-	// Subscribe makes the member rejoin the group with other topics. Its partitions of the dropped topics are revoked
-	// in that rebalance, and are not committed any more. The context limits the wait for a busy client.
+	// Subscribe makes the member rejoin the group with other topics. That rebalance revokes the partitions of dropped
+	// topics, whose offsets are not committed any more. The context limits the wait for a busy client.
 	Subscribe(ctx context.Context, s Subscription)
-	// Holds reports whether the member's lease is valid: the group cannot have reassigned its partitions without its
-	// knowledge.
+	// Holds reports whether the member can be sure that it still owns its partitions. That is so if the group has
+	// confirmed a heartbeat recently enough.
 	Holds() bool
 	// Rebalance makes the member rejoin the group with its current data, for example when a standby has caught up
 	// enough for its task to move.
@@ -274,16 +274,16 @@ type TransactionalProducer interface {
 	// acknowledged: see Barrier. After an error the producer has failed, and the transaction is committed either
 	// completely or not at all.
 	Commit(ctx context.Context, m Member, offsets map[Partition]Position) error
-	// Amend runs fn. Calls of Append and Barrier within fn apply to the transaction that was cut and is not yet
-	// committed.
+	// Amend runs fn. Calls of Append and Barrier within fn apply to the transaction that Cut has closed and that is not
+	// yet committed.
 	Amend(fn func())
 }
 
 // A PacedProducer is a [Producer] that signals backpressure from the brokers.
 type PacedProducer interface {
-	// Full reports whether the producer has as many bytes queued as it can send soon. If so, wake is signalled when
-	// that may have changed. Full is advisory: Append does not block on it, because a commit may need to append more
-	// records to finish.
+	// Full reports whether the producer has as many bytes queued as it can send soon. If so, it later signals the
+	// channel wake when there may be room again. Full is only advice. Append still accepts records, because a commit
+	// may need to append more of them to finish.
 	Full(wake chan struct{}) bool
 	// Idle reports that the caller has run out of records, so that batches need not linger.
 	Idle(now time.Time)

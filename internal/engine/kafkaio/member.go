@@ -42,7 +42,7 @@ type member struct {
 	topics []string
 }
 
-// A consumer fetches a member's records. It is a fetcher, or a recordConsumer on the fallback path.
+// A consumer fetches a member's records. It is a fetcher, or a recordConsumer if franz-go must do the fetching.
 type consumer interface {
 	poll(ctx context.Context) ([]Batch, error)
 	delivered()
@@ -50,12 +50,12 @@ type consumer interface {
 	resume(parts []Partition)
 	seek(to map[Partition]int64)
 
-	// options returns the options that the consumer needs on the group's client. use passes it that client, before any
-	// of the methods above is called.
+	// options returns the options that the consumer needs on the group's client. The method use receives that client,
+	// before any of the methods above is called.
 	options() []kgo.Opt
 	use(client *kgo.Client)
-	// assigned and gone call a handler between a delivery and the next poll. assigned adds partitions, paused, and gone
-	// removes them.
+	// The methods assigned and gone add and remove partitions; added ones start paused. Both call the handler at a time
+	// when no polled batch is waiting for its delivery.
 	assigned(client *kgo.Client, parts []Partition, handler func())
 	gone(parts []Partition, handler func())
 	// begin sets the start positions of new partitions, and returns the offsets that franz-go must fetch itself.
@@ -105,8 +105,8 @@ func (k *Kafka) Join(cfg MemberConfig) (Member, error) {
 	return m, nil
 }
 
-// newConsumer returns a fetcher, unless a client option requires the fallback path: a rack, by which franz-go picks the
-// replica (KIP-392), or a hook that observes fetches.
+// newConsumer returns a fetcher, unless a client option requires franz-go to do the fetching. Such options are a rack,
+// by which franz-go picks the replica (KIP-392), and a hook that observes fetches.
 func (k *Kafka) newConsumer(cfg *MemberConfig) consumer {
 	size := newFetchSize(cfg.FetchMemory, cfg.PartitionMemory)
 	rack, _ := k.main.OptValue(kgo.Rack).(string)
@@ -300,13 +300,13 @@ func (m *member) filter(mine *core.Commit, offsets map[Partition]Position) map[s
 	return left
 }
 
-// unknownTries is how often a commit is tried for a topic that the group coordinator does not know; the tries take 3 s.
-// The coordinator learns of a new topic quickly. A deleted topic has nothing to commit, and must not delay the other
-// offsets.
+// unknownTries is how often a commit is tried for a topic that the group coordinator does not know. The tries take 3 s,
+// which is enough for the coordinator to learn of a new topic. After that the topic counts as deleted, and its offsets
+// are left out.
 const unknownTries = 6
 
-// commit sends one commit request. again reports that some offsets must be retried, and unknown lists the topics that
-// the coordinator does not know.
+// commit sends one commit request. It returns whether some offsets must be retried, and the topics that the coordinator
+// does not know.
 func (m *member) commit(ctx context.Context, offsets map[string]map[int32]kgo.EpochOffset) (again bool, unknown []string, err error) {
 	select {
 	case m.commitLock <- struct{}{}:

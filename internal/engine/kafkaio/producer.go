@@ -20,7 +20,8 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// creditBytes is how much of the shared budget a producer takes at a time.
+// creditBytes is how much a producer reserves at a time from the budget: the limit on unacknowledged bytes that all
+// producers share. The bytes that it has reserved and not used yet are its credit.
 const creditBytes = 64 << 10
 
 // batchProducer is a [Producer] that encodes records directly into the batches that are sent. Each one is a separate
@@ -32,7 +33,7 @@ type batchProducer struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	acks  *accumulator.AckGroup // the records since the last barrier; used only by the appending goroutine
+	acks  *accumulator.AckGroup // the records since the last call of Barrier; used only by the appending goroutine
 	txn   *transactions         // nil: not transactional
 	burst burst
 
@@ -42,7 +43,7 @@ type batchProducer struct {
 	failed atomic.Bool
 	mu     sync.Mutex
 	err    error // the first failure
-	credit int64 // bytes taken from the shared budget and not used yet
+	credit int64 // in bytes: see creditBytes
 	acc    *accumulator.Accumulator
 	window accumulator.Window
 	waiter chan struct{} // the wake channel passed to Full, or nil
@@ -65,7 +66,7 @@ func (k *Kafka) newBatchProducer(linger time.Duration) *batchProducer {
 }
 
 // Compress makes a producer use a codec other than the configured one. It must be called before the first Append. It
-// has no effect on the fallback path.
+// has no effect if franz-go builds the batches: see [Config].ByRecord.
 func Compress(producer Producer, codec kgo.CompressionCodec) (err error) {
 	if l, ok := producer.(*batchProducer); ok {
 		l.compressor, err = kgo.DefaultCompressor(codec)
@@ -87,7 +88,8 @@ func (k *Kafka) open(l *batchProducer) {
 // usualFraming is the typical size of a record in a batch, excluding key and value.
 const usualFraming = 10
 
-// Append implements [Producer]. In a burst it borrows the record's batch from the accumulator, for [Dest.InBursts].
+// Append implements [Producer]. Between BeginBurst and EndBurst it also borrows the record's batch from the
+// accumulator, so that [Dest.InBursts] can add further records without a lock.
 func (l *batchProducer) Append(d *Dest, key, value []byte, timestamp int64, headers []plan.Header) error {
 	if l.failed.Load() {
 		return l.failure()
@@ -204,7 +206,7 @@ func (l *batchProducer) queue(d *Dest, num int32) *accumulator.PartitionQueue {
 	return d.queues[i]
 }
 
-// takeCredit takes more of the shared budget. While it waits, batches are sent before they are full or due.
+// takeCredit reserves more of the shared budget. If it has to wait, the producer stops lingering until the wait ends.
 func (l *batchProducer) takeCredit(size int64) error {
 	l.releaseCredit()
 	n := max(size, creditBytes)
@@ -253,7 +255,7 @@ func (l *batchProducer) Full(wake chan struct{}) bool {
 	if full {
 		l.waiter = wake
 	}
-	due := full && l.acc.EndLinger(time.Now()) // not SealAll: small closed batches would take a round trip each
+	due := full && l.acc.EndLinger(time.Now()) // the batches stay open: small ones would take a round trip each
 	l.mu.Unlock()
 	if due {
 		l.wakeSender()
@@ -261,8 +263,8 @@ func (l *batchProducer) Full(wake chan struct{}) bool {
 	return full
 }
 
-// Idle implements [PacedProducer]. It does nothing in a transaction, whose records are visible only after the commit.
-// The commit would have to wait for one more request.
+// Idle implements [PacedProducer]. It does nothing in a transaction. Sending early would not make the records visible
+// sooner, and the commit would have to wait for one more request.
 func (l *batchProducer) Idle(now time.Time) {
 	if l.txn != nil {
 		return

@@ -9,12 +9,12 @@ import (
 )
 
 // A burst is the state of a [batchProducer] between BeginBurst and EndBurst, when one goroutine appends many records
-// without locking for each. Only that goroutine uses the burst. It borrows the batches that it has appended to, and the
-// producer's credit: the bytes that the producer has reserved from the shared memory budget and not used yet.
+// without locking for each. Only that goroutine uses the burst. The burst borrows the batches that it has appended to.
+// It also borrows the producer's credit: the bytes that are reserved from the shared memory budget and not used yet.
 type burst struct {
 	on     bool
-	taken  int64 // the borrowed credit; returnCredit adds the spent part to the producer's unacknowledged bytes
-	credit int64 // the unspent part of taken
+	taken  int64 // the borrowed credit
+	credit int64 // the part of the borrowed credit that is not spent yet
 }
 
 // BeginBurst implements [BurstProducer].
@@ -82,7 +82,7 @@ type streak struct {
 // minStreak is long enough that keys in random order rarely reach it. Each end of a streak costs a mispredicted branch.
 const minStreak = 16
 
-// seek returns a queue of d by its index, or nil, and updates the streak.
+// seek returns d.queues[i], or nil if there is no such queue, and updates the streak.
 func (d *Dest) seek(i int32) (q *accumulator.PartitionQueue) {
 	length := d.streak.length + 1
 	if i != d.streak.index {

@@ -17,9 +17,8 @@ import (
 )
 
 // recordProducer is the [Producer] of the fallback path, in which franz-go builds and sends the batches. It has its own
-// franz-go client, so closing it drops its unsent records without affecting other producers. Records and their bytes
-// are stored in slabs. A slab is reused once all its records are acknowledged, so in the steady state Append allocates
-// nothing.
+// franz-go client, so closing it drops its unsent records without affecting other producers. It stores records in
+// blocks of memory called slabs. A slab is reused once all its records are acknowledged, so Append rarely allocates.
 type recordProducer struct {
 	client *kgo.Client
 	budget *budget
@@ -118,7 +117,7 @@ func (l *recordProducer) nextSlab(size int) error {
 	return nil
 }
 
-// retire closes the current slab to new records. Its last acknowledgement frees it.
+// retire closes the current slab to new records. The slab is freed once all its records are acknowledged.
 func (l *recordProducer) retire() {
 	if s := l.cur; s != nil {
 		l.cur = nil
@@ -216,7 +215,7 @@ func (s *slab) copy(b []byte) []byte {
 	return s.bytes[from:len(s.bytes):len(s.bytes)]
 }
 
-// release counts n records as acknowledged. The last one frees the slab.
+// release counts n records as acknowledged, and frees the slab if none is left.
 func (s *slab) release(n int64) {
 	if s.left.Add(-n) != 0 {
 		return

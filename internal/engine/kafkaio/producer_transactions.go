@@ -24,7 +24,7 @@ type transactions struct {
 	begun     chan struct{} // closed once the producer has an id
 	client    *txnClient    // set before begun is closed
 
-	other    *accumulator.AckGroup // the acknowledgement group for Amend; swapped with the producer's while Amend runs
+	other    *accumulator.AckGroup // counts the records of Amend; swapped with batchProducer.acks while Amend runs
 	amending bool
 
 	// Guarded by batchProducer.mu.
