@@ -50,8 +50,8 @@ func (x *timer) reached() int64 {
 	return reached
 }
 
-// runTimers fires timers in order of due time. A timer fires only if its due time is later than neither of two limits:
-// the time until, and the time that the function reached returns for that timer.
+// runTimers fires timers in order of due time. It fires a timer only if its due time is at most the argument until, and
+// also at most the result of the function reached for that timer.
 func (d *Driver) runTimers(until int64, reached func(*timer) int64) error {
 	for {
 		first, lowest := (*timer)(nil), order.MaxKey

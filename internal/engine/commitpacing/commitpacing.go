@@ -4,7 +4,7 @@
 // does no I/O.
 //
 // A transaction costs the application and the brokers as much as thousands of records do. So a worker commits often
-// only while somebody can see the difference, and it commits ahead of time only while commits are rare.
+// only if somebody can see its results. After a quiet period, it may also commit without waiting for the interval.
 package commitpacing
 
 import "time"
@@ -70,7 +70,7 @@ func (p *Pacer) Due(w Work) time.Time {
 	return regular
 }
 
-// Restart starts a new interval. It is for a commit that was due, whether or not there was any work.
+// Restart starts a new interval. It is called when a commit is due, even if there is nothing to commit.
 func (p *Pacer) Restart(now time.Time) { p.began = now }
 
 // Began records the start of a commit of all work.
@@ -85,7 +85,7 @@ func (p *Pacer) Ended(now time.Time, took time.Duration) {
 	p.ended, p.took = now, [2]time.Duration{took, p.took[0]}
 }
 
-// A bucket is a token bucket that gains one token per interval, and holds burst tokens beyond the first.
+// A bucket is a token bucket that gains one token per interval, and holds up to burst+1 tokens.
 type bucket struct {
 	interval time.Duration
 	burst    int

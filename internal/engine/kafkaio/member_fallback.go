@@ -138,8 +138,8 @@ func (r *recordConsumer) seek(to map[Partition]int64) {
 // stop does nothing, because closing the client is enough.
 func (r *recordConsumer) stop() {}
 
-// wait allows rebalances after the last poll, which the client makes itself when it closes. If that poll has returned
-// anything, it blocks rebalances. The client's goroutine that leaves the group would then never end.
+// wait allows rebalances again. The client polls once more when it closes, and that poll blocks rebalances if it
+// returns anything. Without this call, the client's goroutine that leaves the group would then never end.
 func (r *recordConsumer) wait() { r.delivered() }
 
 func batchOf(topic string, p *kgo.FetchPartition) Batch {

@@ -24,8 +24,8 @@ type sendConfig struct {
 // defaultLinger is the default of Config.Linger.
 const defaultLinger = 5 * time.Millisecond
 
-// unlessLingerIsSet returns d if the linger has its default, and otherwise 0. A program that chooses a linger wants no
-// longer waits.
+// unlessLingerIsSet returns the extra wait d if the linger has its default, and otherwise 0. A program that sets the
+// linger itself does not expect any longer wait.
 func (w *sendConfig) unlessLingerIsSet(d time.Duration) time.Duration {
 	if w.linger != defaultLinger {
 		return 0

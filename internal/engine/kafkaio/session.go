@@ -19,7 +19,7 @@ import (
 
 // session maintains a member's [core.Lease]: the period in which the group cannot have reassigned the member's
 // partitions. It holds back writes while the lease is expired. Successful heartbeats extend the lease. The session
-// sends its own, because franz-go does not report the responses to the heartbeats that it sends.
+// sends heartbeats of its own, because franz-go does not report the responses to its heartbeats.
 type session struct {
 	group  *balancer
 	log    *slog.Logger

@@ -80,7 +80,7 @@ func foreignKey(r *plan.Raw) ([]byte, bool) {
 	return front(r.Key[4:], r.Key)
 }
 
-// front returns the first n bytes of b. It reads n as a uint32 from the start of the slice length.
+// front returns the first n bytes of b, where n is the uint32 at the start of the second argument.
 func front(b, length []byte) ([]byte, bool) {
 	n := binary.BigEndian.Uint32(length)
 	if uint64(n) > uint64(len(b)) {

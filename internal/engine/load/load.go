@@ -23,8 +23,8 @@ const (
 	interval = time.Second
 	// minRate is the number of spells with records per second above which sharing saves transactions.
 	minRate = 10
-	// After sharing ends, tasks stay spread for a hold time. The hold doubles after each period of sharing that was
-	// shorter than calm.
+	// After sharing ends, tasks stay spread for a hold time, from firstHold up to longestHold. The hold time doubles
+	// whenever sharing has lasted less than the constant calm.
 	firstHold, longestHold, calm = 2 * time.Second, 10 * time.Minute, 2 * time.Minute
 )
 
@@ -94,11 +94,11 @@ func (j *Judge) Shared() bool { return !j.shared.IsZero() }
 // Due reports whether an interval has passed since the last Look.
 func (j *Judge) Due(now time.Time) bool { return now.Sub(j.looked) >= interval }
 
-// Look evaluates the spells of each worker since the previous call. gains reports whether sharing would put any tasks
-// together.
+// Look evaluates the spells of each worker since the previous call. The argument gains is true if sharing would put any
+// tasks together.
 //
-// A long spell does not make Look spread the tasks: its worker calls Spread. That worker may be blocked; it could then hand
-// over no task, and would delay any tasks that it received.
+// Look does not spread the tasks because of a long spell. The worker with that spell calls Spread itself once it can,
+// because a blocked worker could hand over no task, and would delay any tasks that it received.
 func (j *Judge) Look(now time.Time, workers []Sum, gains bool) {
 	took := now.Sub(j.looked)
 	var all Sum // assumes that the longest spells coincide, as the punctuations of all tasks do

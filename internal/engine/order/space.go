@@ -12,8 +12,7 @@ import (
 )
 
 // A Space is the memory budget and the spill directory that all [Buffer] values of an instance share. A buffer can grow
-// large: the tasks that write its topic never wait for it, and it holds the records of the fastest one until the
-// slowest has caught up.
+// large, because it holds the records of the fastest upstream task until the slowest has caught up.
 type Space struct {
 	Limit int64  // memory use, in bytes, above which chunks spill to files
 	Chunk int    // chunk size, a power of two; a large record may exceed it. Each queue keeps two chunks in memory

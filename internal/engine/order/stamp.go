@@ -16,7 +16,7 @@ const Header = "mr.o"
 // A Stamp is what a task attaches to each record that it writes to an ordered repartition topic: its own number, and
 // the [Key] by which the reader sorts the record.
 type Stamp struct {
-	Writer int32 // identifies the writing task and its stage (see [plan.Sub.StageOf]), or is NoWriter
+	Writer int32 // identifies the task that wrote the record (see also [plan.Sub.StageOf]), or is NoWriter
 	Key    Key
 	// Ahead is set if the source record's timestamp was too far in the future to advance event time. Retimed is set if
 	// an operator has assigned a timestamp of its own. See [plan.Instant].
@@ -43,7 +43,7 @@ func (s *Stamp) setFlags(flags uint64) {
 // NoWriter is the Writer of records without a stamp, and of records that were moved when the partition count changed.
 const NoWriter = -1
 
-// maxWriters limits the memory that a corrupt stamp or cursor can make the reader allocate.
+// maxWriters limits the writer numbers that are accepted, so that corrupt data cannot cause a huge allocation.
 const maxWriters = 1 << 20
 
 // Append appends the header's value for a record with that timestamp.

@@ -8,9 +8,10 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// This file works out how far the reader of an ordered repartition topic may proceed. The tasks that write the topic
-// are its writers, and the partitions that they read are its inputs. A timer is an operator that emits results when
-// event time passes, such as a window that closes. [Bound] explains seen times.
+// This file works out how far a task that sorts a repartition topic by event time may proceed. The tasks that write the
+// topic are its writers, and the partitions that they read are its inputs. A timer is an operator that emits results
+// when event time passes, such as a window that closes. The seen time of a record is when this instance first knew that
+// the record was on the broker: see [Bound].
 
 // Linger is how long, in ms, a record waits for older records that producers have yet to send to other partitions.
 const Linger = 100
@@ -27,7 +28,7 @@ type Hop struct {
 // topics.
 type Commit struct {
 	Offset int64
-	Floor  Key // the input's later records cause no key below Floor
+	Floor  Key // the results of the input's later records have no lower key
 	// Reached is the highest event time of a source partition, NoTime if it has none.
 	Reached int64
 	// Due holds, for each timer of the task, the time at which it may emit its next results.
@@ -70,10 +71,9 @@ type mark struct {
 	heldBy assign.Partition
 }
 
-// An input tracks the bound of one input partition. A bound on the records that arrive in the partition applies to
-// their results only after the writer has processed and committed the records already there. So the input saves that
-// bound in goal, and the partition's current end offset in goalEnd. When the committed offset reaches goalEnd, goal is
-// copied to reached.
+// An input tracks the bound of one input partition. A bound on the records that will arrive in the partition holds for
+// their results only once the writer has committed the records that are already there. So the bound first waits in the
+// field goal, and moves to the field reached when the committed offset gets to goalEnd.
 type input struct {
 	reached mark
 	goal    mark
@@ -136,8 +136,8 @@ func (t *Tracker) Settled(source assign.Partition, r *Round) int64 {
 	return t.advance(source, mark{SeenBy(r.At - Linger), source}, r).Settled()
 }
 
-// advance updates the input p from a Round, and returns the bound that its future results impose. coming is the bound
-// on the records that will still arrive in p.
+// advance updates the input p from a Round, and returns the bound that its future results impose. The argument coming
+// is the bound on the records that will still arrive in p.
 func (t *Tracker) advance(p assign.Partition, coming mark, r *Round) mark {
 	if t.inputs == nil {
 		t.inputs = map[assign.Partition]*input{}

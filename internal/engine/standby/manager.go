@@ -176,7 +176,7 @@ func (m *Manager) HandOver(to *taskstore.Set, closed chan struct{}) bool {
 type Progress struct {
 	ID     assign.TaskID
 	WarmUp bool
-	// Position and End are the next offsets and the end offsets of the task's changelogs, each summed. -1: not known yet.
+	// Position and End are the offsets read and the end offsets, summed over the task's changelogs; -1 if unknown.
 	Position, End int64
 }
 

@@ -45,7 +45,7 @@ type replica struct {
 	// Owned by the replica's goroutine.
 	open     bool // all stores are open and match their changelogs
 	began    time.Time
-	first    int64                  // the stores' position at the time began
+	first    int64                  // the stores' position when the field began was set
 	caughtUp bool                   // it has reached the end of its changelogs at least once
 	logs     []follower             // one for each store
 	origins  map[string]task.Origin // the metadata of the task's committed offsets, as last fetched

@@ -129,7 +129,7 @@ func (s *survey) times(sub *plan.Sub, num int32, stream int64, emitted map[strin
 		if time, ok := emitted[st.Name]; ok {
 			h.Steps[plan.Emitted(st.Name)] = time
 		} else if st.windows.UntilReleased {
-			rows = step // so windows that have closed by then count as emitted, as Java's suppress has emitted them
+			rows = step // windows that have closed count as emitted, since Java's suppress has emitted them
 		}
 		h.Stores[st.Name] = rows
 	}

@@ -44,7 +44,7 @@ func (s *survey) checkUnread(ctx context.Context) error {
 	return nil
 }
 
-// checkRecords returns an error unless the records have the format that the topology's sink writes.
+// checkRecords returns an error unless the records have the format that the topology writes to their topic.
 func checkRecords(sink *plan.Node, p kafkaio.Partition, recs []plan.Raw) error {
 	if groupsTable(sink) {
 		return mismatchAt(p, &recs[0], errors.New("the changes of a table have another format in Java"))

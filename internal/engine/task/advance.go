@@ -9,7 +9,7 @@ import (
 )
 
 // The test driver advances event time for a whole application, one operator at a time, upstream first. Each operator
-// then receives all earlier results before its own time moves. The task must not emit in chunks (see [chunker]).
+// then receives all earlier results before its own time moves. This requires that Config.ChunkRows is 0.
 
 // advance implements [Task.Advance].
 func (ck *operatorClocks) advance(n *plan.Node, to int64) error {

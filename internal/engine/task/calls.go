@@ -49,7 +49,7 @@ type concurrentOp struct {
 
 	mean    time.Duration // moving average of the duration of a call
 	batch   int           // calls per job
-	depth   int           // open calls per key and per goroutine
+	depth   int           // the most open calls per key, and per goroutine
 	maxJobs int           // the most jobs to have in the pool
 
 	spareChains plan.Spares[keyChain]

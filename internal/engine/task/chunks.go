@@ -60,7 +60,7 @@ func unlessStopped(err error) error {
 	return err
 }
 
-// maxStopped limits the markers of stopped operators, which use the space that maxObserved leaves in the metadata.
+// maxStopped limits the markers of stopped operators, so that they fit into the offset metadata.
 const maxStopped = 7
 
 // askAgainRows is the number of rows after which an operator that was not allowed to stop asks again.
@@ -166,8 +166,8 @@ func (ch *chunker) stop(s *chunkedOp) {
 	s.Stopped = true
 }
 
-// stopBefore makes the next record of an input wait for the rows that are due at the time at. own is the record's own
-// time.
+// stopBefore makes the next record of an input wait until the rows that it makes due are emitted. The argument at is
+// the time to which the record advances event time, and the argument own is the record's timestamp.
 func (ch *chunker) stopBefore(in *input, own, at int64) error {
 	for _, s := range in.early {
 		if ch.stop(s); s.Clock != nil {

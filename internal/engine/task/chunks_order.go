@@ -8,12 +8,13 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A chunkPlanner decides which operators may emit their results in chunks (see [chunker]).
+// A chunkPlanner decides which operators may emit a large set of due results in chunks, with commits in between. The
+// chunks run before or after the record that made the results due (see [chunker]).
 //
 // Chunks reorder an operator's due rows relative to the rest of a record's work. That is allowed only if the two never
 // meet in an operator, a store or a topic. Otherwise the operator emits all rows at once.
 //
-// Results that come before the record can still change their order in two ways. They precede all of the record's
+// Chunks that run before the record still change the order in two ways. Their results precede those of the record's
 // punctuations. And a pattern with allowed lateness sorts them first among the events of their millisecond.
 type chunkPlanner struct {
 	sub     *plan.Sub
@@ -52,7 +53,8 @@ func (cp *chunkPlanner) mayPunctuate(n *plan.Node) bool {
 	return n.OwnState || slices.ContainsFunc(cp.streams.of(n).puncts.list, func(x *punctuation) bool { return x.node == n })
 }
 
-// isIndependent reports whether the results of s meet no other results that derive from the nodes selected by runs.
+// isIndependent reports whether the results of s meet no other results of the nodes that the function runs selects, or
+// of their downstream nodes.
 func (cp *chunkPlanner) isIndependent(s *chunkedOp, runs func(*plan.Node) bool) bool {
 	expires := func(n *plan.Node) bool { return s.Expires && !n.OwnState && shareStore(n, s.node) }
 	isFirst := func(n *plan.Node) bool { return n == s.node || expires(n) && slices.Equal(n.Parents, s.node.Parents) }
@@ -73,7 +75,7 @@ func (cp *chunkPlanner) isIndependent(s *chunkedOp, runs func(*plan.Node) bool) 
 	return true
 }
 
-// reached returns the nodes selected by from, and all nodes downstream of them.
+// reached returns the nodes that the function from selects, and all nodes downstream of them.
 func (cp *chunkPlanner) reached(from func(*plan.Node) bool) map[*plan.Node]bool {
 	all := map[*plan.Node]bool{}
 	for _, n := range cp.sub.Nodes { // parents come first

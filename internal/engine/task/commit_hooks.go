@@ -13,7 +13,7 @@ import (
 // BeginSeal starts a commit by running the commit hooks. These are functions with which operators emit the updates that
 // they have held back. BeginSeal does not wait for the calls of concurrent operators (see [orderingQueues]).
 //
-// The task takes no record until [Task.Seal]. Once the task is not [Task.Busy], Seal does not block.
+// The task takes no record until [Task.Seal] completes the preparation. Seal blocks only while [Task.Busy] is true.
 func (t *Task) BeginSeal() error {
 	if t.sealing {
 		return nil

@@ -14,9 +14,9 @@ type Config struct {
 	App       string // the application id
 	Sub       *plan.Sub
 	Partition int32
-	// Matches are the topics of the sub-topology's patterns that have this partition.
+	// Matches are the topics that match the sub-topology's patterns and have a partition with this number.
 	Matches plan.Matches
-	// Backlogs maps each backlog topic to its original topic, which is read only after the backlog.
+	// Backlogs maps each backlog topic (see backlog.go) to its original topic, which is read only after the backlog.
 	Backlogs map[string]string
 	// Stores are the sub-topology's stores, open and restored. The task does not close them.
 	Stores []statestore.Core
@@ -34,8 +34,8 @@ type Config struct {
 	// EmitInterval is the value that EmitInterval of [plan.Env] returns.
 	EmitInterval int64
 
-	// ChunkRows is the number of due rows after which an operator stops, so that the owner can commit: see
-	// [Task.Unfinished]. 0: operators never stop.
+	// ChunkRows is how many results an operator may emit for one record before it stops, so that the owner can commit:
+	// see [Task.Unfinished]. 0: operators never stop.
 	ChunkRows int
 
 	// MaxAhead is how far, in ms, the time of a record may be ahead of the wall clock. 0: no limit.
@@ -59,13 +59,13 @@ type Config struct {
 	// Report is called for each record that an error policy has skipped.
 	Report func(*RecordError)
 
-	// Space holds the records that wait in ordered inputs. Nil: the owner itself delivers the records of repartition
-	// topics in the right order.
+	// Space holds the records of repartition topics while they are sorted by event time. Nil: the owner itself delivers
+	// these records in the right order.
 	Space *order.Space
 	// CombineBytes is the memory for each sink that combines records. If it is 0, sinks write each record.
 	CombineBytes int64
-	// Instant is set by an owner that orders records itself. Its tasks share the value, and the owner updates it for
-	// each record of an ordered topic. The wall-clock time of such an owner is simulated.
+	// Instant is set by an owner that orders records itself and simulates the wall clock, such as the test driver. All
+	// its tasks share the value, which the owner sets to the event time of each repartitioned record.
 	Instant *plan.Instant
 
 	// Pool runs the calls of concurrent operators. Nil: each call is made synchronously, on the task's goroutine.

@@ -72,8 +72,8 @@ func (eo *eventOrder) causeKey() *order.Key {
 	return &c.key
 }
 
-// nextKey sets k to the order key of the next result. With last, the key sorts after the keys of all results written to
-// direct topics (see [plan.Hop]).
+// nextKey sets k to the order key of the next result. If the flag last is set, the key sorts after the keys of the
+// cause's results that do not have the flag.
 //
 // It copies field by field, because a struct copy would stall the CPU on the fields that were just written.
 func (eo *eventOrder) nextKey(k *order.Key, last bool) {
@@ -82,7 +82,7 @@ func (eo *eventOrder) nextKey(k *order.Key, last bool) {
 	k.Time, k.Source, k.Partition, k.Offset, k.Path = c.Time, c.Source, c.Partition, c.Offset, c.ChildPath(eo.cause.results, last)
 }
 
-// laterCause returns the cause for a result that waits for calls, while the task takes further records.
+// laterCause returns a cause to save for a result that is written later, after the task has taken further records.
 func (eo *eventOrder) laterCause() (c cause) {
 	if c.stage, c.key = eo.cause.stage, eo.cause.key; eo.stamps {
 		eo.nextKey(&c.key, false)
@@ -90,8 +90,8 @@ func (eo *eventOrder) laterCause() (c cause) {
 	return c
 }
 
-// leave takes the following results out of event-time order, until the returned function is called. The last
-// processed record may be from any input and of any time, so it must not advance the watermarks of those results.
+// leave takes the following results out of event-time order, until the returned function is called. It is for results
+// that have nothing to do with the last processed record, whose time therefore must not apply to them.
 func (eo *eventOrder) leave() (leave func()) {
 	was, instant := eo.cause, *eo.instant
 	eo.cause = cause{key: order.MinKey, stage: was.stage}
@@ -177,8 +177,8 @@ func CommitOf(sub *plan.Sub, topic string, p assign.Partition, at Origin) order.
 	return c
 }
 
-// noteInstant sets the [plan.Instant] for the next record of an input. at is the time to which the record advances its
-// partition, and ahead is true for an outlier.
+// noteInstant sets the [plan.Instant] for the next record of an input. The argument at is the time to which the record
+// advances its partition. The flag ahead marks a timestamp that is too far in the future to be trusted.
 func (eo *eventOrder) noteInstant(in *input, at int64, ahead bool) {
 	now, first, retimed := eo.instant, in.order.First, false
 	switch {

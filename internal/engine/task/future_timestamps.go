@@ -21,12 +21,12 @@ type outlierCheck struct {
 	decode         func(*plan.Raw, plan.PartitionTime) (int64, error) // the first source's decoder, without key checks and interceptors
 
 	checkedTo int64 // the offset after the record that was checked last
-	movesTo   int64 // the time to which that record advances its partition
+	movesTo   int64 // the event time to which that record advances its partition
 	ahead     int64 // the time of the last record that was ahead of the wall clock; 0: none
 
-	beyond  *plan.Raw  // the record after the last one in buf, if the owner has supplied it
+	beyond  *plan.Raw  // the record after the last one in input.buf, if the caller has supplied it
 	isLast  bool       // no record follows the last one in buf
-	carried []plan.Raw // a batch's last record, held for the next batch; also as fetched, if interceptors read it
+	carried []plan.Raw // a batch's last record, held for the next batch; with interceptors, the original too
 	// The range of offsets without records that follows the carried record, as reported by Pass.
 	gapFrom int64
 	gapTo   Position
@@ -35,8 +35,8 @@ type outlierCheck struct {
 // jumps reports whether a record's time is far ahead of the partition time.
 func (in *input) jumps(at int64) bool { return at-in.time > plan.MostAheadMs && in.checksOutliers }
 
-// lacksNeighbor reports whether the outlier check of the next record must wait until the owner supplies the following
-// record, or reports that there is none.
+// lacksNeighbor reports whether the outlier check of the next record must wait. It waits until the task's caller
+// supplies the following record, or reports that there is none.
 func (in *input) lacksNeighbor() bool {
 	return in.done == len(in.buf)-1 && !in.isLast && in.beyond == nil && (in.readChain == nil || len(in.readChain.failures) == 0)
 }
@@ -57,8 +57,8 @@ func (in *input) prependCarried() {
 	}
 }
 
-// checkOutlier returns the time to which the next record of an input advances its partition. It is called for a record
-// whose own time, at, jumps. trusted is [wallClock].trusted.
+// checkOutlier returns the time to which the next record of an input advances its partition. It is called if that
+// record's time, the argument at, is far ahead of the partition time. For the argument trusted, see [wallClock].
 func (in *input) checkOutlier(at, trusted int64) int64 {
 	r := &in.buf[in.done]
 	if in.checkedTo == r.Offset+1 {
@@ -77,8 +77,8 @@ func (in *input) checkOutlier(at, trusted int64) int64 {
 	return in.movesTo
 }
 
-// timeOfNext returns the time of the record that follows the next one, or a negative number if there is none. at is the
-// time of the next record.
+// timeOfNext returns the time of the record after the one being checked, or a negative number if there is none. The
+// argument at is the time of the record being checked.
 func (in *input) timeOfNext(at int64) (next int64) {
 	r, behind := &in.buf[in.done], in.beyond
 	if in.done+1 < len(in.buf) {
@@ -94,7 +94,7 @@ func (in *input) timeOfNext(at int64) (next int64) {
 		if recover() != nil { // the error policy applies when that record is processed
 			next = -1
 		}
-		_, _ = in.decode(r, in.partitionTime()) // a source keeps the record that it decoded last; r has decoded without error before
+		_, _ = in.decode(r, in.partitionTime()) // decodes r again, because a source keeps the record that it decoded last
 	}()
 	next, err := in.decode(behind, plan.PartitionTime{Event: at, Stamp: r.Timestamp})
 	if err != nil {

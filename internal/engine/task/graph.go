@@ -96,7 +96,7 @@ func (g *graph) pathTo(n *plan.Node, topic string) ([]*plan.Node, error) {
 	return nil, fmt.Errorf("records of %s reach %s by several paths", topic, Describe(n))
 }
 
-// only returns edges for the children of a node that discard everything, except the edge to the next node of a path.
+// only returns an edge for each child of a node: the given edge for path[0], and a discarding one for the others.
 func (g *graph) only(step *plan.Node, path []*plan.Node, next any) []any {
 	outs := make([]any, len(step.Children))
 	for i, c := range step.Children {

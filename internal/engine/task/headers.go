@@ -13,8 +13,8 @@ import (
 // The caller may then reuse their memory.
 func (in Input) BorrowsHeaders() bool { return in.of.borrowsHeaders || in.of.ordered != nil }
 
-// planHeaders sets in.borrowsHeaders. It is called after the sources of the input are built. sourcesOnly is false if
-// anything but the sources sees the fetched records, such as a trace or an interceptor.
+// planHeaders sets in.borrowsHeaders, once the input's source operators are built. sourcesOnly is false if anything
+// besides these operators sees the fetched records, such as a trace or an interceptor.
 func (in *input) planHeaders(sourcesOnly bool, current *plan.Current) {
 	in.borrowsHeaders = sourcesOnly && !slices.ContainsFunc(in.sources, func(s source) bool { return !s.in.BorrowsHeaders })
 	if invariant.Enabled && in.borrowsHeaders {

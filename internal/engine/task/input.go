@@ -31,7 +31,7 @@ type input struct {
 	watermark   plan.Watermark // of its sources
 	seen        int64          // see [Inputs.Seen]
 	drained     int64          // see [Task.Drained]
-	announced   int64          // the time of the next record, as announced to other tasks
+	announced   int64          // the time of the next record, as committed for other tasks to read
 	timers      []*timer       // of the operators downstream of the sources
 	awaitsCalls bool           // a record waits for all earlier calls, because they may set timers
 	outlierCheck
@@ -39,7 +39,7 @@ type input struct {
 	clocks   []*plan.Clock // of the operators downstream of the sources, at level 0
 	later    []*plan.Clock // the same at higher levels
 
-	early    []*chunkedOp // operators whose chunks may run before a record
+	early    []*chunkedOp // operators that may emit chunks of due results before a record is processed
 	chunksAt int64        // a record with this time or later waits for those chunks
 	endTrace func(error)  // ends the trace of the waiting record; may be nil
 

@@ -39,8 +39,8 @@ type KeyRule struct {
 }
 
 const (
-	// In a group of several topics, keys are encoded again to compare the bytes: the first reencodeFirst keys, and then
-	// one in reencodeEvery.
+	// In a group of several topics, some keys are decoded and encoded again, to check that producers use the same
+	// bytes. That is done for the first reencodeFirst keys, and then for one in reencodeEvery.
 	reencodeFirst, reencodeEvery = 100, 256
 	// formatSampleKeys is the number of distinct keys needed to conclude how the producers of a topic format keys.
 	formatSampleKeys = 8
@@ -63,8 +63,8 @@ type keyCheck struct {
 	quick   int              // how many more records are checked by their hash alone
 
 	placed, misplaced int
-	// Hashed bit sets of the distinct keys whose bytes equal the application's own encoding, and of the keys whose
-	// bytes differ.
+	// Two small Bloom filters: the keys whose bytes equal the application's own encoding, and the keys whose bytes
+	// differ.
 	sameFormat, otherFormat uint64
 }
 
@@ -232,8 +232,8 @@ func (c *keyCheck) explain(key, hashed []byte) error {
 		"(kcat and other librdkafka clients use crc32 unless they have partitioner=murmur2_random). Declare a partitioner of your own with PartitionedBy(topic.Custom)")
 }
 
-// schemesName is the name under which a source commits the bit set of the schemes that it has ruled out. The set only
-// grows, so the highest value wins, as it does for times.
+// schemesName is the name under which a source commits the bit set of the schemes that it has ruled out. If several
+// inputs have committed a value, the highest wins. That is right because the set only grows.
 func schemesName(source *plan.Node) string {
 	if source.Pattern != nil {
 		return "partitioners " + source.Pattern.Expr

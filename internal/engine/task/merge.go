@@ -37,8 +37,8 @@ type merge struct {
 type stage struct {
 	number  int
 	timers  []*timer
-	settled int64 // everything that could precede a record seen by this time ...
-	horizon int64 // ... was itself seen by this time
+	settled int64 // every record that can precede a record seen by this time has arrived
+	horizon int64 // the latest seen time of those preceding records
 }
 
 // stageOf returns the stage with the given number, adding it if necessary.
@@ -66,7 +66,7 @@ func (t *Task) Moved() (moved bool) {
 	return moved
 }
 
-// interrupted returns the ordered input of a stage that is in the middle of a run, or nil.
+// interrupted returns an ordered input of a stage that still has sorted records ready in input.buf, or nil.
 func (m *merge) interrupted(s *stage, most int) (*input, int) {
 	for _, in := range m.ordered {
 		if in.stage == s && len(in.buf) > 0 {
@@ -224,8 +224,8 @@ func sourceKey(first bool, place, partition int32, partitionTime, offset int64) 
 	return order.Key{Time: partitionTime, Source: place, Partition: partition, Offset: offset}
 }
 
-// announceHeads arranges for the times of the next records to be committed. Other tasks may be holding a record back
-// until they learn these times, just as this task is.
+// announceHeads makes the next commit include the time of each input's next record. Other tasks read these times from
+// the offset metadata, and may be holding records back until they do.
 func (m *merge) announceHeads(s *stage) {
 	for _, in := range m.inputs.live {
 		if key, _, ok := in.headKey(order.Always); ok && in.stage == s && in.ordered == nil && len(in.timers) > 0 && key.Time > in.announced {

@@ -66,7 +66,7 @@ func (m *merge) open(in *input, cfg *Config) {
 	in.ordered, in.checksOutliers, m.ordered = h, false, append(m.ordered, in)
 }
 
-// Observe gives the task a watermark of an ordered input. The watermark bounds the records from the offset end onward.
+// Observe gives the task a watermark of an ordered input. It applies to the records at or after the given offset.
 func (t *Task) Observe(topic string, w order.Watermark, end int64) {
 	if in := t.inputs.byTopic[topic]; in != nil && in.ordered != nil {
 		h := in.ordered
@@ -105,8 +105,8 @@ func (h *orderedInput) limit(seen int64) order.Key {
 	return order.Higher(h.promised, h.watermark.Bound.At(seen))
 }
 
-// beginRun fills input.buf with at most most records that were seen by seenBy and whose order keys do not exceed
-// before.
+// beginRun moves up to the given number of records from the buffer to input.buf. It takes only records that were known
+// to be on the broker by the time seenBy, and whose order keys do not exceed the given key.
 func (m *merge) beginRun(in *input, most int, seenBy int64, before order.Key) error {
 	h := in.ordered
 	if m.concurrent { // records that wait for calls still point into the array

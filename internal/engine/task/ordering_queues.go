@@ -21,8 +21,8 @@ import (
 //	orders -> call -> [call|time|row|call] -+-> join -> window
 //	prices ---------------------^           +-> table
 //
-// If a queue is not empty after [Task.Collect], a job is in the pool. The task's owner has nothing to do until a job
-// ends.
+// If a queue is not empty after [Task.Collect], some call is still running. The task's owner then has nothing to do
+// until a call ends.
 type orderingQueues struct {
 	queueEnv
 	pool        Pool
@@ -91,7 +91,7 @@ type orderingQueue struct {
 
 // An entry is an event in an ordering queue, with a snapshot of the task's context at the time of the event.
 type entry struct {
-	held plan.Held // nil: the entry is a tick, meaning that in has reached partitionTime
+	held plan.Held // nil: the entry only reports that its input has reached partitionTime
 	node *plan.Node
 	to   int // destination level
 
@@ -252,8 +252,8 @@ func (l *orderingQueues) collect(from int) (moved bool, _ error) {
 	return moved, nil
 }
 
-// limit blocks while a queue is far over its capacity. A full task takes no input, but a single record or commit may
-// have any number of results.
+// limit blocks while a queue is far over its capacity. That can happen although a full task takes no input, because a
+// single record or commit may have any number of results.
 func (l *orderingQueues) limit(level int) error { return l.await(level, 2*maxQueueEntries) }
 
 // await blocks until the queue of a level holds no more than most entries.

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Each level of a task (see [orderingQueues]) has its own stream time, taken from the last entry that reached the
-// level. Otherwise a timer downstream of a concurrent operator would fire while earlier records still wait for their
-// calls. A tick is an entry that carries only a time.
+// Concurrent operators divide a task into levels, which are connected by queues of entries (see [orderingQueues]). Each
+// level has its own stream time, taken from the last entry that reached it. Otherwise a timer downstream of a
+// concurrent operator would fire while earlier records still wait. A tick is an entry that carries only a time.
 
 // process processes the next record of an input, and then queues a tick with the input's time.
 func (l *orderingQueues) process(in *input) (err error) {
@@ -60,7 +60,7 @@ func (l *orderingQueues) runTick(tick *entry) error {
 // know that they were due, because the records that set them were still queued.
 func (l *orderingQueues) runTimers(e *entry) (err error) {
 	q := &e.stream.levels[e.to-1]
-	if len(l.timers.all) == 0 || l.wall.simulated { // an owner that sets the instant runs the timers itself
+	if len(l.timers.all) == 0 || l.wall.simulated { // the test driver runs the timers itself
 		return nil
 	}
 	e.stream.now = q.delivered

@@ -50,8 +50,8 @@ func (t *Task) pauseIfDue() error {
 	return t.Pause()
 }
 
-// Pause makes the operators do the next part of the work that waits for a pause in the input. Run calls it, unless the
-// owner merges the inputs of several tasks itself.
+// Pause makes the operators do the next part of the work that waits for a pause in the input. [Task.Run] calls it. A
+// caller that does not use Run, such as the test driver, calls it directly.
 func (t *Task) Pause() error {
 	t.scope.leaveRecord()
 	t.merge.moved = true

@@ -75,8 +75,8 @@ func (pk *picker) peekAll() error {
 	return nil
 }
 
-// until returns how many records of in come before the head of another input: at least one. index is the position of in
-// in Inputs.live.
+// until returns how many records of an input come before the next record of another input, and at least one. index is
+// the position of the first input in Inputs.live.
 func (in *input) until(index int, other head, limit int) int {
 	if in.extracts {
 		return 1
@@ -129,8 +129,8 @@ func (hs heads) second() head {
 	return second
 }
 
-// pickByKey is pick for a task with ordered inputs or timers: see [merge] and [timerSet]. If it runs a timer instead of
-// picking, it returns a nil input and 1.
+// pickByKey replaces pick in a task that restores event-time order or has timers: see [merge] and [timerSet]. If it
+// runs a timer instead of picking, it returns a nil input and 1.
 func (pk *picker) pickByKey(now int64, most int) (*input, int, error) {
 	m := pk.merge
 	m.blocked = false

@@ -23,8 +23,8 @@ type prefetchState struct {
 	prefetched  int              // the stores have received the keys of buf up to this index
 	queue       Queue            // nil: unknown
 
-	since  int64 // wall-clock time from which hinted counts
-	hinted int64
+	since  int64 // wall-clock time at which the current period began
+	hinted int64 // keys passed to the stores in the current period
 	before int64 // keys per lookaheadMs in the previous period
 }
 

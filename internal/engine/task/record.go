@@ -153,15 +153,15 @@ func (rp *recordPath) guarded(in *input, n int) (err error) {
 	return nil
 }
 
-// takesTimestamp sets the instant (see [eventOrder]) of the next record. It reports whether event time may advance to
-// the record's timestamp. In an ordered input the timestamp may be ahead of the instant, for example in the result of a
-// join with a later row.
+// takesTimestamp records the place of the next record in event-time order (see [eventOrder]). It reports whether event
+// time may advance to the record's timestamp. It may not if the timestamp is ahead of that place, as can happen in a
+// repartition topic with the results of a join.
 func (rp *recordPath) takesTimestamp(in *input, timestamp int64) bool {
 	rp.order.noteInstant(in, max(in.time, timestamp), false)
 	return in.ordered == nil && !in.ownerOrders || in.watermark.Limit(timestamp) == timestamp
 }
 
-// fastPathError handles an error that a source's Take has returned.
+// fastPathError handles an error from input.fastPath, which decodes and forwards a record in one call.
 func (rp *recordPath) fastPathError(n *plan.Node, err error) error {
 	if e, ok := errors.AsType[*plan.DecodeError](err); ok {
 		_, err = rp.policy.failed(n, plan.Decoding, 0, e.Err)

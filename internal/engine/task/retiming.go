@@ -10,12 +10,12 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// retiming tracks where a task is retimed: where an operator has given a record a timestamp of its own choice (see
-// [plan.Instant.Retimed]). From then on, operators downstream cannot assume that timestamps follow the order of the
-// sources. A time rule that makes this assumption is called provisional.
+// A record is retimed if an operator has given it a timestamp of the operator's own choice (see
+// [plan.Instant.Retimed]). From the first such record on, operators downstream cannot assume that timestamps follow the
+// order of the sources. A [plan.TimeRule] that makes this assumption is called provisional.
 //
-// Each [stage] has its own flag, because a higher stage can run ahead by the whole consumer lag. So does each level
-// (see [orderingQueues]), because it sees records later than the level before it.
+// retiming holds the flags that say whether this has happened. Some parts of a task see records later than others, so
+// there is one flag for each [stage] and each level (see [orderingQueues]).
 type retiming struct {
 	stages []retimedStage // by stage number; nil: no time rule of the task depends on retiming
 	level  int            // the level that is running
@@ -88,8 +88,8 @@ func (eo *eventOrder) retime(stage int) {
 	}
 }
 
-// retimesNext reports whether the next record of an input is retimed. The order key of such a record may come from a
-// source that does not advance the timers downstream of the input.
+// retimesNext reports whether the next record of an input is retimed. Such a record is no proof that a timer is due:
+// its place in event-time order may come from a source that does not advance the timer.
 func (in *input) retimesNext() bool {
 	switch {
 	case in.ordered == nil:

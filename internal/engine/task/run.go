@@ -99,8 +99,8 @@ func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
 	return true, t.clocks.advanceAll(to)
 }
 
-// Hold stops the task from processing records until Hold(0) is called. Meanwhile NextRun returns until, a wall-clock
-// time. A task is held while the schemas of an offered batch cannot be fetched.
+// Hold stops the task from processing records until Hold(0) is called. The argument is a wall-clock time, which NextRun
+// returns meanwhile. A task is held while the schemas of an offered batch cannot be fetched.
 func (t *Task) Hold(until int64) { t.held = until }
 
 // Held returns the time given to Hold.

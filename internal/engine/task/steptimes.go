@@ -132,8 +132,8 @@ func (w *stopwatch) resume(node int32, weight int64) {
 	w.weight, w.at.Node, w.since, w.at.Timer = weight, node, w.times.clock(), w.timer
 }
 
-// pass charges the time since the previous call to the node that was running. No node sends records to itself, so a
-// node that begins twice in a row is a source, and start has already counted its record.
+// pass is called when control passes to another node. It charges the time since the previous call to the node that was
+// running. If the new node begins a record, pass counts it, unless the method start has done so for a source.
 func (w *stopwatch) pass(next int32, begins bool) {
 	now := w.times.clock()
 	w.times.steps[w.at.Node].ns.Add(w.weight * int64(max(0, now-w.since-w.look)))

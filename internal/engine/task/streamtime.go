@@ -21,9 +21,9 @@ type streamClocks struct {
 // A streamClock holds one stream time and the punctuations that follow it. Each input commits the time of its clock.
 type streamClock struct {
 	stage      int
-	now        int64 // stream time of the running level
+	now        int64 // the stream time, as the level that is running sees it (see [orderingQueues])
 	puncts     punctuations
-	punctuated int64        // the time up to which puncts had run when an unfinished task committed, or NoTime
+	punctuated int64        // how far punctuations had run at a commit between chunks (see [chunker]), or NoTime
 	levels     []levelClock // for the levels from 1 on
 }
 

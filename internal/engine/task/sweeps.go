@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// A sweeper drops old versions of the rows of tables. A task keeps such versions if the [stage] that writes a table
-// runs ahead of the stage that reads it. The reader must see each row as it was at the reader's own position in
-// event-time order (see [eventOrder]).
+// A sweeper drops old versions of the rows of tables. A task keeps such versions if the inputs that write a table (one
+// [stage]) run ahead of the inputs that read it (another stage). The reader must see each row as it was at the reader's
+// own position in event-time order. Such a position is called an order key: see [eventOrder].
 type sweeper struct {
 	all []*sweep
 
@@ -39,7 +39,7 @@ type sweep struct {
 	highest order.Key // the highest order key noted since the last pass began
 	notYet  int64     // wall-clock time before which no pass begins
 
-	// If pending is set, a pass is in progress for the rows up to the order key goal, whose seen time is seen.
+	// If pending is set, a pass is dropping the versions replaced up to the order key goal: see [merge.hasPassed].
 	pending bool
 	goal    order.Key
 	seen    int64

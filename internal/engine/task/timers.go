@@ -42,7 +42,7 @@ type timer struct {
 	stage     *stage
 	upstream  []*plan.Node
 	ran       int64 // the operator's time at the last run
-	// reach is the latest reported progress of the sources. goal is the first report in which the timer was due.
+	// The field reach is the latest report of the sources' progress, and goal is the first in which the timer was due.
 	reach, goal order.Reach
 }
 
@@ -91,16 +91,16 @@ func (t *Task) Reach(n *plan.Node, r order.Reach) {
 	}
 }
 
-// Drained tells the task that it has processed all records that a source topic had on the broker at the seen time at.
-// See [order.Bound].
+// Drained tells the task that it has processed all records that a source topic had on the broker at the given time.
+// That time is a seen time: see [order.Bound].
 func (t *Task) Drained(topic string, at int64) {
 	if in := t.inputs.byTopic[topic]; in != nil {
 		in.drained = at
 	}
 }
 
-// next returns the timer of a stage that must run before the next record of in, which may be nil. If it returns no
-// timer, held reports whether the record must wait anyway.
+// next returns the timer of a stage that must run before the next record of the given input, which may be nil. If it
+// returns no timer, the second result reports whether the record must wait anyway.
 func (ts *timerSet) next(s *stage, in *input) (_ *timer, held bool) {
 	if len(s.timers) == 0 {
 		return nil, false
@@ -171,8 +171,8 @@ func (ts *timerSet) hasLaterRecord(x *timer, at int64) bool {
 	return false
 }
 
-// isDrained reports whether no source of a timer's operator can still deliver a record that was sent before the seen
-// time of the timer's goal.
+// isDrained reports whether the timer's inputs in this task have delivered all records that were on the broker when
+// x.goal was reported.
 func (ts *timerSet) isDrained(x *timer) bool {
 	return !slices.ContainsFunc(ts.inputs.live, func(in *input) bool {
 		return len(in.buf) == 0 && in.drained < x.goal.Seen && slices.Contains(in.timers, x)
@@ -212,7 +212,7 @@ func (in *input) timerMayBeDue() bool {
 	return false
 }
 
-// The names under which an input's announced time, and the time at which a timer is due, are committed.
+// announcedName is the name under which input.announced is committed. dueName names the due time of a timer.
 const announcedName = "time of the next record"
 
 func dueName(n *plan.Node) string { return "due " + n.Name }

@@ -77,8 +77,8 @@ func (sv *savedTimes) restore(starts map[string]Origin, inputs map[string]*input
 }
 
 // resumeStores resets the times of stores to the last commit. Later times in the changelogs come from records that will
-// be processed again, and would make those records late. If the offsets have no metadata from this engine, another
-// program has set them. The times from the changelogs are kept then.
+// be processed again, and would make those records late. The exception is offsets that another program has set. They
+// have no times, so the times from the changelogs are kept.
 func (sv *savedTimes) resumeStores(stores []statestore.Timed) {
 	if !sv.fresh && !sv.resumed {
 		return
@@ -137,8 +137,7 @@ func (n namedTimes) of(name string) int64 {
 // space.
 const numberName = "number of the commit"
 
-// stampName is the name under which the Stamp of an input's [plan.PartitionTime] is stored. Unlike the task-wide
-// entries, its value differs between inputs.
+// stampName is the name under which an input's [plan.PartitionTime].Stamp is stored. Its value differs between inputs.
 const stampName = "timestamp at the partition time"
 
 // storeTime is the name of a store's time.

@@ -14,17 +14,17 @@ import (
 // Taken is declared in package observe, where programs can look it up.
 type Taken = observe.Taken
 
-// A Trace is called when a task starts to process a record, and returns the headers that the record continues with.
-// ended, if not nil, is called once the task has finished all work that follows from the record. err is the error that
-// ended the task, or else the record's last failure that an error policy skipped.
+// A Trace is called when a task starts to process a record, and returns the headers that the record continues with. It
+// may also return the function ended, which is called once the task has finished all work that follows from the record.
+// That function gets the error that ended the task, or else the record's last failure that a policy skipped.
 type Trace = func(r Taken) (headers []plan.Header, ended func(err error))
 
 // errTaskClosed ends the traces that are still open when a task closes.
 var errTaskClosed = errors.New("the task has ended before the record was processed: its next owner takes the record again")
 
-// traced processes the next record of an input between the two calls of the Trace.
+// traced processes the next record of an input. It calls the Trace before the record, and the function ended after it.
 func (rp *recordPath) traced(in *input) error {
-	if rp.src == 0 { // otherwise decoding has already failed, during the merge
+	if rp.src == 0 { // otherwise keep the failure from decoding this record earlier
 		rp.policy.skipped = nil
 	}
 	ended, at := in.endTrace, in.done
@@ -73,7 +73,7 @@ type span struct {
 	listed  *list.Element // in orderingQueues.spans
 }
 
-// follow starts a span for the current record. It returns the function to call in place of ended.
+// follow starts a span for the current record. The caller must call the result instead of the function ended.
 func (l *orderingQueues) follow(ended func(error)) func(error) {
 	s := &span{ended: ended, open: 1}
 	l.span, s.listed = s, l.spans.PushBack(s)
@@ -83,7 +83,8 @@ func (l *orderingQueues) follow(ended func(error)) func(error) {
 	}
 }
 
-// leave notes that a part of a span's record is processed. fatal ends the task, and so the span.
+// leave notes that one piece of the work for a span's record is done. The span ends with the last piece, or with an
+// error in the argument fatal.
 func (l *orderingQueues) leave(s *span, failure, fatal error) {
 	if s == nil || s.open == 0 {
 		return
@@ -96,7 +97,7 @@ func (l *orderingQueues) leave(s *span, failure, fatal error) {
 	}
 }
 
-// endTraces ends the traces of records that wait for chunks or for calls.
+// endTraces ends the traces of records whose processing is incomplete when the task closes.
 func endTraces(inputs []*input, queues *orderingQueues) {
 	for _, in := range inputs {
 		if ended := in.endTrace; ended != nil {

@@ -52,7 +52,7 @@ type Accumulator struct {
 	lingered []int32           // brokers with a batch that is due; scratch for Take
 	free     []*Batch          // batches to reuse
 
-	cutShort time.Time // the time of the last EndLinger plus linger; batches due by then are sent now
+	cutShort time.Time // set by EndLinger: batches that are due by this time are sent now
 	nextIdle time.Time // Idle does nothing before this time
 
 	cuts, releases int // calls of Cut and of Release: transactions that were ended, and committed

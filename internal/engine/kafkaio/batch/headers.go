@@ -16,8 +16,8 @@ const (
 	lentHeaders = 2048 // for the first allocation, if the slab lends its headers
 )
 
-// A headerSlab allocates the headers of neighboring records from shared memory. Normally that memory is never reused. A
-// slab that lends its headers (see [Unread.LendHeaders]) hands them out only until its method reuse is called.
+// A headerSlab allocates the headers of neighboring records from shared memory. Normally that memory is never reused.
+// If the slab lends its headers (see [Unread.LendHeaders]), they are valid only until its method reuse is called.
 type headerSlab struct {
 	bytes   []byte        // unused part of the current allocation
 	headers []plan.Header // unused part of the current allocation of headers

@@ -24,8 +24,8 @@ const (
 	Fetch
 )
 
-// A Request is a request to send to a broker. The fetches of a connection alternate between two buffers for their
-// items. So the items of fetch n stay valid during fetch n+1, and fetch n+2 overwrites them.
+// A Request is a request to send to a broker. Its items stay valid during the connection's next fetch, and are
+// overwritten by the fetch after that.
 type Request struct {
 	Kind Kind
 	Conn Conn

@@ -34,9 +34,9 @@ type Session struct {
 	partitionBytes int32  // of the last fetch that listed all partitions
 }
 
-// Request builds the wire request for the kind Fetch. The caller sets the maximum wait and the total size.
-// partitionBytes is the limit per partition; small changes of it are not sent, so the limit in effect may differ by up
-// to a quarter.
+// Request builds the Kafka request for r, whose kind is Fetch. The caller sets the maximum wait and the total size.
+// partitionBytes is the limit per partition. Small changes of that limit are not sent, so the limit in effect may
+// differ by up to a quarter.
 func (s *Session) Request(r *Request, partitionBytes int32) *kmsg.FetchRequest {
 	named, dropped, incremental := differences(s.known, r.items)
 	switch {
@@ -55,7 +55,7 @@ func (s *Session) Request(r *Request, partitionBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.IsolationLevel, req.SessionID, req.SessionEpoch = -1, 1, s.id, s.epoch
 	if slices.ContainsFunc(r.items, func(it Item) bool { return it.id == [16]byte{} }) {
-		req.Version = zerocopy.LastWithNames // also without topics: a session cannot switch between names and ids
+		req.Version = zerocopy.LastWithNames // even for a request without topics, since a session cannot switch between names and ids
 	}
 	req.Topics = fetchTopics(named, r.turn, partitionBytes)
 	for run := range byTopic(dropped) {
