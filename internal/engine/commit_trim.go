@@ -27,7 +27,7 @@ type trimmedLog struct {
 	marks []trimMark // ascending
 }
 
-// A trimMark records that the rows before the offset in the field end have no time above the field newest.
+// A trimMark pairs an offset with the latest time of any row before that offset.
 type trimMark struct{ end, newest int64 }
 
 // maxTrimMarks bounds the marks kept for a changelog.

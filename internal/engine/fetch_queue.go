@@ -170,8 +170,8 @@ func (q *queue) setFull(full bool) {
 const backpressureWait = 50 * time.Millisecond
 
 // backpressure counts the full queues. While there are any, the fetch loop briefly stops polling. If all tasks are
-// behind, that is cheaper than pausing inputs, because the client discards the records it has prefetched for a paused
-// partition.
+// behind, that is cheaper than pausing inputs, because the client may have to discard the records that it has
+// prefetched for a paused partition.
 type backpressure struct {
 	mu   sync.Mutex
 	full int

@@ -18,7 +18,7 @@ const (
 	lateShare = 1000 // one in this many processed records
 )
 
-// isMany reports whether the number of late records deserves a warning. The argument of is the number of all records.
+// isMany reports whether a number of late records, out of a total number, deserves a warning.
 // As an exception to the limits above, ten late records are enough if they are a tenth of all records.
 func isMany(late, of int64) bool {
 	return late >= manyLate && late >= of/lateShare || late >= manyLate/10 && late >= of/10

@@ -139,8 +139,8 @@ func (fc *formatChecker) checkRestored(t *assignedTask, st *taskstore.Store, rec
 // checkAllTimeout bounds the wait for committed offsets, which open transactions of other instances can block.
 const checkAllTimeout = 5 * time.Second
 
-// checkAllTasks checks the stores of all tasks before any store is upgraded. Otherwise neither version of the program
-// might start: one store could reject the new version after another was upgraded and so rejects the old one.
+// checkAllTasks checks the stores of all tasks before any store is upgraded. Otherwise one store could be upgraded, and
+// another could then reject the new version. Neither version of the program could run after that.
 func (fc *formatChecker) checkAllTasks() error {
 	topics := fc.topics.Load()
 	var parts []kafkaio.Partition

@@ -50,7 +50,7 @@ func (o taskOutputs) OutputOf(to task.Destination) plan.Output {
 	}, d)
 }
 
-// afterRejection skips a record that a broker has rejected. It runs the function then on the worker, to count the
+// afterRejection skips a record that a broker has rejected. It runs the given function on the worker, to count the
 // record and perhaps write a dead letter. The input record is committed only together with that dead letter.
 func (w *worker) afterRejection(t *assignedTask, then func() error) {
 	w.committer.rejected.Store(true)

@@ -19,9 +19,9 @@ import (
 // Records with equal keys reach the same task only if all their producers use the same partitioner. To find out which
 // one they use, tasks check each key and rule out the partitioners that would have put it in another partition.
 //
-// One stray record must not rule out the right partitioner. So the instance first consults the cluster: it reads what
-// other tasks have ruled out from their offset metadata, and then lets a sample of unread keys vote. This happens only
-// a few times in the life of an application.
+// One stray record must not rule out the right partitioner. So the instance first consults the cluster: the offset
+// metadata shows what other tasks have ruled out, and then a sample of unread keys votes. This happens only a few
+// times in the life of an application.
 
 const (
 	// A topic's sample is up to sampledOffsets unread offsets from each of up to sampledPartitions partitions.

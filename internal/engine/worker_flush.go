@@ -15,9 +15,9 @@ const (
 	flushPause = 4 * sliceTime
 )
 
-// flushOld flushes (makes durable) the stores whose last flush will be Config.BaseLagTime ago by the next check. The
-// stores of all tasks fall due together, and each flush waits for the disk. So a worker that keeps up with its input
-// flushes in steps of sliceTime, with pauses between them. After a quarter of BaseLagTime it stops pausing.
+// flushOld makes the stores durable that would otherwise go unflushed for longer than Config.BaseLagTime. The stores of
+// all tasks fall due together, and each flush waits for the disk. So a worker that keeps up with its input flushes in
+// steps of sliceTime, with pauses between them. After a quarter of BaseLagTime it stops pausing.
 func (w *worker) flushOld(now time.Time) {
 	if now.Before(w.flushAt) {
 		return

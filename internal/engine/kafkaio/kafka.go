@@ -163,8 +163,7 @@ func (k *Kafka) client(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error
 	return k.clientAfter(ctx, more)
 }
 
-// clientAfter creates a client. It applies the options in this order: the argument before, Config.Extra, the argument
-// after.
+// clientAfter creates a client. It applies the first list of options, then Config.Extra, and then the second list.
 func (k *Kafka) clientAfter(ctx context.Context, before []kgo.Opt, after ...kgo.Opt) (*kgo.Client, error) {
 	opts := append(k.cfg.options(), kgo.WithContext(ctx), kgo.WithHooks(k.reachability))
 	return k.watchdog.NewClient(slices.Concat(opts, before, k.cfg.Extra, after))
