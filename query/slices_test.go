@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -49,7 +51,7 @@ func TestAWatchOfSlicesYieldsWindows(t *testing.T) {
 	}
 	for c, err := range counts.Watch(ctx, opt.None[string](), opt.None[string](), time.UnixMilli(from), time.UnixMilli(to), clickAll(100_000)...) {
 		if err != nil {
-			t.Fatalf("%v after %v, want %v", err, got, want)
+			t.Fatalf("%v (-want +got):\n%s", err, cmp.Diff(want, got))
 		}
 		if len(got) == 0 {
 			clickAll(101_000)

@@ -216,7 +216,7 @@ func (f *Fanout) deal(b Batch) error {
 				continue
 			}
 			if own == nil {
-				own = &kgo.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Timestamp: r.Timestamp}
+				own = &kgo.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Timestamp: r.Timestamp, Partition: b.Partition, Offset: r.Offset}
 			}
 			s.waiting.Records, s.bytes = append(s.waiting.Records, own), s.bytes+sizeOf(own)
 		}
