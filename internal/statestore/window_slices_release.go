@@ -88,9 +88,9 @@ func (c *stackCache) forget(key []byte, st *sliceStack) {
 }
 
 // A sliceRelease is the release of the windows that start in one segment, up to the time to. It takes keys in order.
+// The releaser is not a field, because it would then escape to the heap for every store.
 type sliceRelease struct {
 	s     *WindowCore
-	fn    releaser
 	to    int64
 	limit int64 // of the stacks
 
@@ -103,13 +103,13 @@ type sliceRelease struct {
 func (s *WindowCore) releaseSlices(to int64, fn releaser) error {
 	for k := s.clock; !k.releaseIfNoneDue(to); {
 		from := max(s.NextRelease(), 0)
-		r := sliceRelease{s: s, fn: fn, to: min(to, s.endOfSegment(from)), limit: s.stacksLimit(), done: NoTime}
+		r := sliceRelease{s: s, to: min(to, s.endOfSegment(from)), limit: s.stacksLimit(), done: NoTime}
 		if s.stacks.bytes < r.limit/4 {
 			s.stacks.halvings = max(s.stacks.halvings-1, 0)
 		}
-		err := r.indexed()
+		err := r.indexed(fn)
 		if err == nil && r.to > k.waiting.completeUpTo {
-			err = r.scanned(max(k.released+1, from))
+			err = r.scanned(from, fn)
 		}
 		if s.reserved = s.stacks.bytes; err != nil {
 			return err
@@ -120,7 +120,7 @@ func (s *WindowCore) releaseSlices(to int64, fn releaser) error {
 }
 
 // indexed releases the keys in the index, unless it omits some.
-func (r *sliceRelease) indexed() error {
+func (r *sliceRelease) indexed(fn releaser) error {
 	w := r.s.clock.waiting
 	if r.to > w.completeUpTo {
 		return nil
@@ -128,11 +128,11 @@ func (r *sliceRelease) indexed() error {
 	if err := w.takeDue(r.to, r.s.rows.Segment, func(waitingRow) (bool, error) { return true, nil }); err != nil {
 		return err
 	}
-	return w.giveEnded(func([]waitingRow) {}, func(due waitingRow) error { return r.cover(due.key, due.time, due.time) })
+	return w.giveEnded(func([]waitingRow) {}, func(due waitingRow) error { return r.cover(due.key, due.time, due.time, fn) })
 }
 
 // scanned releases the keys that a scan finds, and builds the index anew.
-func (r *sliceRelease) scanned(from int64) error {
+func (r *sliceRelease) scanned(from int64, fn releaser) error {
 	s, w := r.s, r.s.clock.waiting
 	w.keys, w.completeUpTo = expiryqueue.Queue{}, math.MaxInt64
 	if err := s.releaseScanned(s.scan(bounds{}, r.to+1, math.MaxInt64, Forward), math.MaxInt64, func(key []byte, last, seq int64, _ slab.Ref, _ int64) error {
@@ -151,7 +151,7 @@ func (r *sliceRelease) scanned(from int64) error {
 	for rows.Next() {
 		key, last, _, err := s.Split(rows.Place())
 		if err == nil {
-			err = r.cover(key, max(from, s.slicing.firstFor(last)), min(last, r.to))
+			err = r.cover(key, max(from, s.slicing.firstFor(last)), min(last, r.to), fn)
 		}
 		if err != nil {
 			return errors.Join(err, rows.Close())
@@ -162,12 +162,12 @@ func (r *sliceRelease) scanned(from int64) error {
 
 // cover releases the windows of a key that start in [from, upTo], and maybe later ones. The key has no unreleased
 // window before from.
-func (r *sliceRelease) cover(key []byte, from, upTo int64) error {
+func (r *sliceRelease) cover(key []byte, from, upTo int64, fn releaser) error {
 	if r.done == NoTime || !bytes.Equal(key, r.key) {
 		r.key, r.done = append(r.key[:0], key...), from-1
 	}
 	for r.done < upTo {
-		more, err := r.advance(max(from, r.done+1))
+		more, err := r.advance(max(from, r.done+1), fn)
 		if err != nil {
 			return err
 		}
@@ -180,7 +180,7 @@ func (r *sliceRelease) cover(key []byte, from, upTo int64) error {
 
 // advance releases the windows of r.key from a time on, as far as one stack reaches. more is true if their slices count
 // for later windows too.
-func (r *sliceRelease) advance(from int64) (more bool, _ error) {
+func (r *sliceRelease) advance(from int64, fn releaser) (more bool, _ error) {
 	s := r.s
 	st := s.stacks.byKey[string(r.key)]
 	if st == nil {
@@ -196,7 +196,7 @@ func (r *sliceRelease) advance(from int64) (more bool, _ error) {
 		if failed != nil {
 			return s.mergeFailed(failed)
 		}
-		return r.fn(r.key, start, 0, v, timestamp)
+		return fn(r.key, start, 0, v, timestamp)
 	}); err != nil {
 		return false, err
 	}
