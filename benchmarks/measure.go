@@ -71,7 +71,7 @@ func (c *contender) repetition(ctx context.Context, w workload, id string) (err 
 		return err
 	}
 	if c.side.Engine == rig.Flink { // like compiling a Go program, planning a query is not measured
-		if err := c.program.Request("plan "+id, "planned"); err != nil {
+		if err := c.program.Request(fmt.Sprintf("plan %s %s %s", id, w.topology, w.input.prefix()), "planned"); err != nil {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func (b *bench) prepare(ctx context.Context, r *report, names ...string) ([]rig.
 func (b *bench) command(s rig.Side, w workload, data string) []string {
 	broker, stores := b.nodes[s.Broker].Addr, b.backend
 	if s.Engine == rig.Flink {
-		return slices.Concat(b.java[s.Engine], []string{broker, w.topology, data, w.input.prefix()})
+		return slices.Concat(b.java[s.Engine], []string{broker, data})
 	}
 	if w.inMemory {
 		stores = "memory"

@@ -41,10 +41,11 @@ func newFeed(ctx context.Context, broker, id string) (*feed, error) {
 	return &feed{client: client, broker: broker, id: id}, nil
 }
 
-// producer opens a client that does not compress, like Kafka's Java producer.
+// producer opens a client that does not compress, like Kafka's Java producer. It waits for a topic that was just
+// created.
 func producer(broker string, options ...kgo.Opt) (*kgo.Client, error) {
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(broker), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MaxBufferedRecords(50_000), kgo.MetadataMinAge(100*time.Millisecond))...)
+		kgo.MaxBufferedRecords(50_000), kgo.MetadataMinAge(100*time.Millisecond), kgo.UnknownTopicRetries(100))...)
 	if err != nil {
 		return nil, fmt.Errorf("open a client: %w", err)
 	}

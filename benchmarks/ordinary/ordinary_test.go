@@ -75,7 +75,7 @@ func TestMillraceHasTheNaiveResultsOfEachOrdinaryJob(t *testing.T) {
 
 func TestAWrongResultLeavesNoRows(t *testing.T) {
 	j := catalog()[0]
-	j.naive = windows(20_000, 10_000) // differs from the program's windows in the second phase
+	j.customers, j.naive = 5, windows(20_000, 10_000) // the program's windows are 10 s long
 	rows, err := measure(t, j,
 		phase{load: loadBacklog, from: recently, to: recently + 1000, records: 100},
 		phase{load: loadBacklog, from: recently + 1000, to: recently + 30_000, records: 100})

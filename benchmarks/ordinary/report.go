@@ -88,6 +88,9 @@ func (r *Report) writeRow(b *strings.Builder, x row) {
 	if x.p99 > behind {
 		notes = append(notes, "**fell behind the input**")
 	}
+	if x.broker < 0 {
+		notes = append(notes, "**the broker's figure is within the noise of the producer's**")
+	}
 	for _, v := range r.verdicts(x) {
 		notes = append(notes, v.String())
 	}

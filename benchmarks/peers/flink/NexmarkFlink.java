@@ -15,13 +15,12 @@ import org.apache.flink.table.api.bridge.java.StreamTableEnvironment;
 /**
  * Flink SQL's side of NEXMark, at-least-once. Each query has the final results of benchmarks/nexmark/naive.go.
  *
- * <p>Arguments: the broker, the query, a directory, and the prefix of the input topics. It reads one command per line,
- * and responds to each with one line:
+ * <p>Arguments: the broker, and a directory. It reads one command per line, and responds to each with one line:
  *
  * <pre>
- * plan APPLICATION   plans a job that writes the topic APPLICATION; "planned"
- * run APPLICATION    runs it in streaming mode to the end of its input, which closes the last windows; "running"
- * stop               "stopped"
+ * plan ID QUERY PREFIX   plans a job that reads the topics PREFIX-*, and writes the topic ID; "planned"
+ * run ID                 runs the job in streaming mode to the end of its input, which closes all windows; "running"
+ * stop                   "stopped"
  * </pre>
  */
 public final class NexmarkFlink {
@@ -93,7 +92,7 @@ public final class NexmarkFlink {
   }
 
   public static void main(String[] args) throws Exception {
-    Configuration c = Local.configuration(args[2]);
+    Configuration c = Local.configuration(args[1]);
     c.setString("table.exec.mini-batch.enabled", "true"); // caches updates for as long as the other engines
     c.setString("table.exec.mini-batch.allow-latency", "100 ms");
     c.setString("table.exec.mini-batch.size", "50000");
@@ -108,7 +107,7 @@ public final class NexmarkFlink {
         String[] words = line.split(" ");
         switch (words[0]) {
           case "plan" -> {
-            job = plan(c, args[0], query(args[1]), args[3], words[1]);
+            job = plan(c, args[0], query(words[2]), words[3], words[1]);
             System.out.println("planned");
           }
           case "run" -> {
