@@ -138,8 +138,8 @@ mutants: ## deliberate mistakes, each of which a named test must catch
 	@$(with_rocksdb) go run -C tools ./mutants
 
 # The group that ARGS names, and the programs that it runs. Only a whole group replaces its file in benchmarks/results.
-bench_group = $(or $(filter nexmark recovery queries broker quotas cluster connect build,$(ARGS)),ordinary)
-bench_needs = $(if $(filter ordinary,$(bench_group)),bench-ordinary) $(if $(filter nexmark recovery queries,$(bench_group)),bench-app) \
+bench_group = $(or $(filter nexmark recovery broker quotas cluster connect build,$(ARGS)),ordinary)
+bench_needs = $(if $(filter ordinary,$(bench_group)),bench-ordinary) $(if $(filter nexmark recovery,$(bench_group)),bench-app) \
   $(if $(filter build,$(bench_group)),,build)
 
 .PHONY: bench

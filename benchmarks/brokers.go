@@ -33,16 +33,13 @@ type brokerLoad struct {
 	produce, hot, cold brokerWork
 }
 
-// bareCalls is the broker name in the rows that [bare] measures.
-const bareCalls = "bare system calls"
-
 // brokerWork is the cost of one command.
 type brokerWork struct {
 	rate float64       // records per second
 	cpu  time.Duration // CPU time of the broker
 }
 
-// brokerLoads returns the loads of one round: the brokers take turns, and the bare system calls follow each size.
+// brokerLoads returns the loads of one round: the brokers take turns.
 func (b *bench) brokerLoads() (loads []brokerLoad) {
 	acks := []string{"1", "all"}
 	bytes := 100_000_000.0
@@ -59,7 +56,6 @@ func (b *bench) brokerLoads() (loads []brokerLoad) {
 				}
 			}
 		}
-		loads = append(loads, brokerLoad{broker: bareCalls, size: size, codec: "none", records: records})
 	}
 	return loads
 }
@@ -113,9 +109,6 @@ func medianLoad(rounds []brokerLoad) brokerLoad {
 }
 
 func (b *bench) broker(ctx context.Context, l *brokerLoad) error {
-	if l.broker == bareCalls {
-		return bare(ctx, filepath.Join(b.dir, "bare"), l)
-	}
 	n := b.nodes[l.broker]
 	b.runs++
 	topic := fmt.Sprintf("perf-%d", b.runs)

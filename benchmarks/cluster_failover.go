@@ -155,12 +155,12 @@ func startProbe(ctx context.Context, client *kgo.Client) *probe {
 	wg.Go(func() {
 		tick := time.NewTicker(probeEvery)
 		defer tick.Stop()
-		answer := make(chan error, 1)
+		response := make(chan error, 1)
 		for n := uint64(0); ; n++ {
-			client.Produce(ctx, &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, n)}, func(_ *kgo.Record, err error) { answer <- err })
+			client.Produce(ctx, &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, n)}, func(_ *kgo.Record, err error) { response <- err })
 			select {
-			case err := <-answer:
-				p.answered(err)
+			case err := <-response:
+				p.record(err)
 			case <-running.Done():
 				return
 			}
@@ -170,7 +170,7 @@ func startProbe(ctx context.Context, client *kgo.Client) *probe {
 	return p
 }
 
-func (p *probe) answered(err error) {
+func (p *probe) record(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == nil {

@@ -25,8 +25,8 @@ const (
 	loadPartitions = 2 * clusterSize
 )
 
-// A clusterLoad is a steady stream of equal batches that go to the partitions in turn. Rate and length are fixed, so that
-// both sides get the same batches: a side that falls behind would get longer ones, which cost less per record.
+// A clusterLoad is a steady stream of equal batches that go to the partitions in turn. The rate and the batch size are
+// fixed. Otherwise a side that falls behind would get larger batches, which cost less per record.
 type clusterLoad struct {
 	size    int // bytes of a value
 	batch   int // records
@@ -157,7 +157,7 @@ func (b *bench) loadRounds(ctx context.Context, plan clusterPlan, n int, measure
 	return nil
 }
 
-// open makes the topic and connects the clients.
+// open creates the topic and connects the clients.
 func (d *loadDriver) open(ctx context.Context, loads []clusterLoad) (err error) {
 	c := d.cluster
 	leaders := make([]int32, loadPartitions)
@@ -171,7 +171,7 @@ func (d *loadDriver) open(ctx context.Context, loads []clusterLoad) (err error) 
 		return err
 	}
 	for _, l := range loads {
-		// The linger only keeps the client from sending a partial batch. ProduceSync cuts it short.
+		// The linger only keeps the client from sending a partial batch. ProduceSync does not wait for it.
 		producer, err := c.client(kgo.DefaultProduceTopic(loadTopic), kgo.ProducerLinger(time.Second),
 			kgo.ProducerBatchMaxBytes(l.batchBytes()), kgo.WithHooks(&d.written))
 		if err != nil {

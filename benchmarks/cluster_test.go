@@ -133,7 +133,7 @@ func TestClusterReportSaysWhichTargetsAreMet(t *testing.T) {
 	golden(t, "cluster.md", r.markdown())
 }
 
-func TestAnUnknownPartOfTheGroupClusterIsRefused(t *testing.T) {
+func TestAnUnknownPartOfTheGroupClusterIsRejected(t *testing.T) {
 	b := &bench{parts: []string{"latency"}}
 	if err := b.clusters(t.Context(), &report{}); err == nil || !strings.Contains(err.Error(), `"latency"`) {
 		t.Errorf("clusters() = %v, want an error that names the part", err)

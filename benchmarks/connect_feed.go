@@ -189,7 +189,7 @@ func (f *copyFeed) add(ctx context.Context, records int) error {
 	return outcome.Err()
 }
 
-// check reads the copy until it has all records, each once and in its place. It calls progress after each poll.
+// check reads the copy until it has all records, each once and in order. It calls progress after each poll.
 func (f *copyFeed) check(ctx context.Context, progress func() error) (err error) {
 	var want []byte
 	for f.arrived < f.fed && err == nil {

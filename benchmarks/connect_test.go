@@ -52,7 +52,7 @@ func TestConnectReportSaysWhichTargetsAreMet(t *testing.T) {
 	golden(t, "connect.md", r.markdown())
 }
 
-func TestAnUnknownPartOfTheGroupConnectIsRefused(t *testing.T) {
+func TestAnUnknownPartOfTheGroupConnectIsRejected(t *testing.T) {
 	b := &bench{parts: []string{"latency"}}
 	if err := b.connect(t.Context(), &report{}); err == nil || !strings.Contains(err.Error(), `"latency"`) {
 		t.Errorf("connect() = %v, want an error that names the part", err)

@@ -74,7 +74,6 @@ func groups() []group {
 			true, (*bench).nexmark,
 		},
 		{"recovery", "", []string{"millrace", "bundled", "streams"}, true, (*bench).recoveries},
-		{"queries", "", []string{"millrace", "bundled", "streams"}, true, (*bench).queries},
 		{"broker", "", brokers, true, (*bench).brokers},
 		{"quotas", "", brokers, false, (*bench).quotas},
 		{"cluster", "[loads | failover]", brokers, false, (*bench).clusters},

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/benchmarks/internal/rig"
+	"github.com/millrace/millrace/internal/testkit/kafkanode"
 )
 
 // A recoveryResult shows how long an application's results were late after kill -9 of one of its two instances.
@@ -64,10 +65,12 @@ func (b *bench) recovery(ctx context.Context, w workload, s rig.Side) (x recover
 		return x, err
 	}
 	var both [2]*contender // the first is killed
+	addrs, err := kafkanode.FreeAddrs(len(both))
+	if err != nil {
+		return x, err
+	}
 	for i := range both {
-		if w.http, err = freeAddr(); err != nil {
-			return x, err
-		}
+		w.http = addrs[i]
 		if both[i], err = b.startContender(ctx, w, s); err != nil {
 			return x, err
 		}
@@ -124,8 +127,8 @@ func startBoth(ctx context.Context, both [2]*contender, id string) error {
 	if err := errors.Join(<-errs, <-errs); err != nil {
 		return err
 	}
-	ask := time.NewTicker(pollInterval)
-	defer ask.Stop()
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
 	for {
 		groups, err := both[0].adm.DescribeGroups(ctx, id)
 		if err != nil {
@@ -149,7 +152,7 @@ func startBoth(ctx context.Context, both [2]*contender, id string) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("the tasks are not spread evenly: %w", ctx.Err())
-		case <-ask.C:
+		case <-poll.C:
 		}
 	}
 }
@@ -208,8 +211,8 @@ func (t *countChecker) await(ctx context.Context, want int) error {
 
 // poll calls done with the number of results until it returns true.
 func (t *countChecker) poll(ctx context.Context, done func(total int) bool) error {
-	ask := time.NewTicker(pollInterval)
-	defer ask.Stop()
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
 	for {
 		t.mu.Lock()
 		total, err := t.total, t.err
@@ -223,7 +226,7 @@ func (t *countChecker) poll(ctx context.Context, done func(total int) bool) erro
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%d results: %w", total, ctx.Err())
-		case <-ask.C:
+		case <-poll.C:
 		}
 	}
 }

@@ -48,16 +48,13 @@ func (b *bench) prepare(ctx context.Context, r *report, names ...string) ([]rig.
 
 // command returns the command line of a side's program, with its files in the directory data.
 func (b *bench) command(s rig.Side, w workload, data string) []string {
-	broker, stores := b.nodes[s.Broker].Addr, b.backend
+	broker := b.nodes[s.Broker].Addr
 	if s.Engine == rig.Flink {
 		return slices.Concat(b.java[s.Engine], []string{broker, data})
 	}
-	if w.inMemory {
-		stores = "memory"
-	}
 	flags := []string{ // the same for Millrace and Kafka Streams
-		"-brokers", broker, "-topology", w.topology, "-input", w.input.topic(), "-nexmark", w.input.prefix(), "-stores", stores, "-data", data,
-		"-http", w.http, "-session", strconv.FormatInt(w.session.Milliseconds(), 10), "-standbys", strconv.Itoa(w.standbys),
+		"-brokers", broker, "-topology", w.topology, "-input", w.input.topic(), "-nexmark", w.input.prefix(), "-data", data,
+		"-session", strconv.FormatInt(w.session.Milliseconds(), 10), "-standbys", strconv.Itoa(w.standbys),
 		"-workers", strconv.Itoa(workers), "-commit", strconv.FormatInt(commitInterval.Milliseconds(), 10), "-linger", strconv.FormatInt(linger.Milliseconds(), 10),
 	}
 	if s.Engine == rig.Streams {
@@ -76,7 +73,7 @@ func (b *bench) command(s rig.Side, w workload, data string) []string {
 		flags = append(flags, "-profile", filepath.Join(b.profs, s.Name))
 	}
 	return slices.Concat([]string{filepath.Join(bin, "bench-app")}, flags,
-		[]string{"-cached=" + strconv.FormatBool(w.cached), "-exactly-once=" + strconv.FormatBool(w.exactlyOnce)})
+		[]string{"-stores", b.backend, "-http", w.http, "-exactly-once=" + strconv.FormatBool(w.exactlyOnce)})
 }
 
 // selectedBrokers returns the names of the brokers that -sides selects, in groups that measure only brokers.

@@ -119,15 +119,8 @@ func TestRecoveryFromAKillCountsEachRecordOnce(t *testing.T) {
 		t.Skip("waits for the end of a session")
 	}
 	b := smoke(t)
-	x, err := b.recovery(t.Context(), workload{topology: "count", inMemory: true, exactlyOnce: true, session: recoverySession}, bundled[0])
+	x, err := b.recovery(t.Context(), workload{topology: "count", exactlyOnce: true, session: recoverySession}, bundled[0])
 	if err != nil || x.silent <= 0 || x.took <= 0 {
 		t.Errorf("recovery() = %+v, %v", x, err)
-	}
-}
-
-func TestQueriesAreMeasuredWhileRecordsArrive(t *testing.T) {
-	w := workload{topology: "count", inMemory: true, cached: true, input: input{name: "to-count", records: queryKeys}}
-	if q, err := smoke(t).query(t.Context(), w, bundled[0], 1); err != nil || q.p50 <= 0 || q.rate <= 0 {
-		t.Errorf("query() = %+v, %v", q, err)
 	}
 }

@@ -17,15 +17,14 @@ import (
 	"github.com/millrace/millrace/benchmarks/nexmark"
 )
 
-// A workload is a topology with its input and settings, in the groups nexmark, recovery and queries.
+// A workload is a topology with its input and settings, in the groups nexmark and recovery.
 type workload struct {
 	topology    string // "count", or the name of a NEXMark query
 	input       input
 	second      input // the other side of a join; the zero value if there is none
 	cached      bool  // aggregations emit once per commit, not on every update
-	inMemory    bool  // the state is not on disk
 	exactlyOnce bool
-	http        string        // address at which the application serves queries; "" for none
+	http        string        // the address of the instance, by which a standby of Millrace notices its crash; "" for none
 	session     time.Duration // the group's session timeout; 0 for each side's default
 	standbys    int
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Program app is Millrace's side of the groups nexmark, recovery and queries: see internal/app.
+// Program app is Millrace's side of the groups nexmark and recovery: see internal/app.
 package main
 
 import (

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package app is Millrace's side of the groups nexmark, recovery and queries. It has the same topologies and takes the
+// Package app is Millrace's side of the groups nexmark and recovery. It has the same topologies and takes the
 // same commands as benchmarks/peers/src/main/java/Peer.java.
 //
 // It reads one command per line, and responds to each with one line:
@@ -33,13 +33,11 @@ import (
 	"github.com/millrace/millrace/internal/app/gctune"
 	"github.com/millrace/millrace/internal/app/malloc"
 	"github.com/millrace/millrace/kstream"
-	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/state"
 	"github.com/millrace/millrace/state/pebble"
 	"github.com/millrace/millrace/state/rocksdb"
 	"github.com/millrace/millrace/topic"
-	"github.com/millrace/millrace/window"
 )
 
 // Run parses the flags, then executes commands until the input ends.
@@ -50,8 +48,7 @@ func Run(argv []string, commands io.Reader, out io.Writer) error {
 	flags.StringVar(&a.topology, "topology", "", "count, or the name of a NEXMark query")
 	flags.StringVar(&a.input, "input", "", "the input topic of the count")
 	flags.StringVar(&a.nexmark, "nexmark", "", "the `prefix` of NEXMark's input topics")
-	flags.BoolVar(&a.cached, "cached", false, "the count emits once per commit, not on every update")
-	flags.StringVar(&a.stores, "stores", "memory", "memory, rocksdb or pebble")
+	flags.StringVar(&a.stores, "stores", "rocksdb", "rocksdb or pebble")
 	flags.StringVar(&a.data, "data", "", "the directory of the stores")
 	commit := flags.Int64("commit", 100, "the commit interval in ms")
 	linger := flags.Int64("linger", 10, "the producer's linger in ms")
@@ -86,7 +83,6 @@ func Run(argv []string, commands io.Reader, out io.Writer) error {
 // An app runs one topology, again and again.
 type app struct {
 	topology, input, nexmark string
-	cached                   bool
 	stores, data             string
 	profile                  string
 	http                     string
@@ -125,11 +121,7 @@ func (a *app) build(id string) (*processor.Topology, error) {
 	if a.topology != "count" {
 		return t, queries.Build(t, a.topology, a.nexmark, id)
 	}
-	mode := window.OnUpdate
-	if a.cached {
-		mode = window.OnCommit
-	}
-	kstream.From(t, topic.Of[string, []byte](a.input)).GroupByKey().Count("counts", ktable.Emit(mode)).To(topic.Of[string, int64](id))
+	kstream.From(t, topic.Of[string, []byte](a.input)).GroupByKey().Count("counts").To(topic.Of[string, int64](id))
 	return t, nil
 }
 
@@ -198,14 +190,10 @@ func (a *app) serveQueries() error {
 }
 
 func (a *app) store(dir string) state.Backend {
-	switch a.stores {
-	case "rocksdb":
-		return rocksdb.At(dir)
-	case "pebble":
+	if a.stores == "pebble" {
 		return pebble.At(dir)
-	default:
-		return state.Memory()
 	}
+	return rocksdb.At(dir)
 }
 
 func (a *app) stop() error {

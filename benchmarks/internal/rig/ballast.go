@@ -9,8 +9,8 @@ import (
 )
 
 // A Ballast is a file whose page cache holds memory until a broker needs it. In a virtual machine, memory that has been
-// free for two seconds may be returned to the host. Writing a KiB to such memory takes 2.5 us of CPU time, against 0.2
-// us for memory that was in use just before. Without a ballast, a side's result would depend on when files were last
+// free for two seconds may be returned to the host. Writing a KiB to such memory takes 2.5 µs of CPU time, against 0.2
+// µs for memory that was in use just before. Without a ballast, a side's result would depend on when files were last
 // deleted.
 type Ballast struct {
 	file *os.File

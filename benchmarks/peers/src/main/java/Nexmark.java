@@ -23,7 +23,7 @@ import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.Windowed;
 import org.apache.kafka.streams.kstream.WindowedSerdes;
 
-/** The programs of benchmarks/nexmark/queries, step by step. The record cache stands for emission on commit. */
+/** The programs of benchmarks/nexmark/queries, with the same operators. The record cache replaces window.OnCommit. */
 record Nexmark(StreamsBuilder builder, String prefix, String output) implements NexmarkModel {
   private static final Duration PERIOD = Duration.ofSeconds(10);
   private static final Duration DAY = Duration.ofDays(1);

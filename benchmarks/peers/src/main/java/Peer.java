@@ -1,18 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import com.sun.net.httpserver.HttpServer;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
-import java.io.OutputStream;
-import java.net.InetSocketAddress;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.producer.ProducerConfig;
@@ -20,25 +15,20 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Bytes;
 import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.KafkaStreams;
-import org.apache.kafka.streams.KeyQueryMetadata;
-import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.state.KeyValueStore;
-import org.apache.kafka.streams.state.QueryableStoreTypes;
-import org.apache.kafka.streams.state.ReadOnlyKeyValueStore;
 
 /**
- * Kafka Streams' side of the groups nexmark, recovery and queries. It has the topologies of benchmarks/internal/app, and
+ * Kafka Streams' side of the groups nexmark and recovery. It has the topologies of benchmarks/internal/app, and
  * takes the same commands on its standard input.
  */
 public final class Peer {
   private final Map<String, String> flags = new HashMap<>();
   private KafkaStreams streams;
-  private HttpServer server;
 
   public static void main(String[] args) throws Exception {
     Peer p = new Peer();
@@ -52,9 +42,6 @@ public final class Peer {
         p.run(words[1]);
         System.out.println("running");
       } else {
-        if (p.server != null) {
-          p.server.stop(0);
-        }
         // Leave the group, or the next run under this id would wait for the session to end.
         p.streams.close(CloseOptions.timeout(Duration.ofMinutes(1))
             .withGroupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
@@ -84,15 +71,8 @@ public final class Peer {
     int session = Integer.parseInt(flags.get("session"));
     if (session > 0) {
       c.put(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG), session);
-      // As Kafka's documentation advises, and as Millrace has it.
+      // A third of the session timeout, as Kafka's documentation advises. Millrace does the same.
       c.put(StreamsConfig.consumerPrefix(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG), Math.min(3000, session / 3));
-    }
-    if (!flags.get("http").isEmpty()) {
-      c.put(StreamsConfig.APPLICATION_SERVER_CONFIG, flags.get("http"));
-    }
-    if (flags.get("stores").equals("memory")) {
-      c.put(StreamsConfig.DSL_STORE_SUPPLIERS_CLASS_CONFIG,
-          org.apache.kafka.streams.state.BuiltInDslStoreSuppliers.InMemoryDslStoreSuppliers.class);
     }
 
     StreamsBuilder b = new StreamsBuilder();
@@ -114,33 +94,5 @@ public final class Peer {
     if (!running.await(10, TimeUnit.MINUTES)) {
       throw new IllegalStateException("not running after 10 minutes: " + streams.state());
     }
-    if (!flags.get("http").isEmpty()) {
-      serveQueries();
-    }
-  }
-
-  /**
-   * The layer over HTTP that Kafka's documentation has users write: it finds the owner of a key, here always this
-   * instance, and looks into its store.
-   */
-  private void serveQueries() throws Exception {
-    String[] at = flags.get("http").split(":");
-    System.setProperty("sun.net.httpserver.nodelay", "true"); // else a response may take 40 ms
-    server = HttpServer.create(new InetSocketAddress(at[0], Integer.parseInt(at[1])), 0);
-    server.setExecutor(Executors.newFixedThreadPool(32));
-    ReadOnlyKeyValueStore<String, Long> counts =
-        streams.store(StoreQueryParameters.fromNameAndType("counts", QueryableStoreTypes.<String, Long>keyValueStore()));
-    server.createContext("/api/stores/counts/row", exchange -> {
-      String key = exchange.getRequestURI().getQuery().substring("key=".length());
-      KeyQueryMetadata owner = streams.queryMetadataForKey("counts", key, Serdes.String().serializer());
-      Long count = owner.equals(KeyQueryMetadata.NOT_AVAILABLE) ? null : counts.get(key);
-      byte[] response = ("{\"key\":\"" + key + "\",\"value\":" + count + "}").getBytes(StandardCharsets.UTF_8);
-      exchange.getResponseHeaders().set("Content-Type", "application/json");
-      exchange.sendResponseHeaders(count == null ? 404 : 200, response.length);
-      try (OutputStream out = exchange.getResponseBody()) {
-        out.write(response);
-      }
-    });
-    server.start();
   }
 }
