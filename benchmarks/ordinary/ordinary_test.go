@@ -5,6 +5,7 @@ package ordinary
 import (
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -25,8 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// measure runs a job on Millrace, with a broker in this process.
-func measure(t *testing.T, j job, phases ...phase) ([]row, error) {
+// measure runs a job on a side, with a broker in this process.
+func measure(t *testing.T, s rig.Side, j job, phases ...phase) ([]row, error) {
 	t.Helper()
 	if runtime.GOOS != "linux" {
 		t.Skip("benchmarks run on Linux")
@@ -39,13 +40,19 @@ func measure(t *testing.T, j job, phases ...phase) ([]row, error) {
 	if err := os.Symlink(self, filepath.Join(g.Bin, "bench-ordinary")); err != nil {
 		t.Fatal(err)
 	}
+	if s.Engine == rig.ByHand {
+		build := exec.CommandContext(t.Context(), "go", "build", "-C", "../peers", "-o", filepath.Join(g.Bin, "bench-byhand"), "./byhand")
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("build the loop: %v\n%s", err, out)
+		}
+	}
 	b, err := bundled.Open(t.Context(), bundled.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
 	on := &broker{Broker: &rig.Broker{Addr: b.Addr(), PID: os.Getpid()}}
-	trial := &trial{group: g, job: j, side: side("bundled"), broker: on, data: filepath.Join(t.TempDir(), "data")}
+	trial := &trial{group: g, job: j, side: s, broker: on, data: filepath.Join(t.TempDir(), "data")}
 	return trial.measure(t.Context(), []run{{grace: defaultGrace, phases: phases}})
 }
 
@@ -55,7 +62,7 @@ func TestMillraceHasTheNaiveResultsOfEachOrdinaryJob(t *testing.T) {
 	for _, j := range catalog()[:4] {
 		t.Run(j.name, func(t *testing.T) {
 			j.customers = 100
-			rows, err := measure(t, j,
+			rows, err := measure(t, side("bundled"), j,
 				phase{load: loadBacklog, from: recently, to: recently + 21_500, records: 10_000},
 				phase{load: flows[1].load, from: recently + 21_500, to: recently + 22_500, records: 1000, rate: 1000, settle: 200})
 			if err != nil || len(rows) != 2 {
@@ -73,10 +80,22 @@ func TestMillraceHasTheNaiveResultsOfEachOrdinaryJob(t *testing.T) {
 	}
 }
 
+func TestTheLoopByHandHasTheNaiveResultsOfEachOrdinaryJob(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it builds a program: not with -short")
+	}
+	for _, j := range catalog()[:4] {
+		j.customers = 100
+		if _, err := measure(t, side(ExtraSide), j, phase{from: recently, to: recently + 90_000, records: 10_000}); err != nil {
+			t.Errorf("%s: %v", j.name, err)
+		}
+	}
+}
+
 func TestAWrongResultLeavesNoRows(t *testing.T) {
 	j := catalog()[0]
 	j.customers, j.naive = 5, windows(20_000, 10_000) // the program's windows are 10 s long
-	rows, err := measure(t, j,
+	rows, err := measure(t, side("bundled"), j,
 		phase{load: loadBacklog, from: recently, to: recently + 1000, records: 100},
 		phase{load: loadBacklog, from: recently + 1000, to: recently + 30_000, records: 100})
 	if len(rows) != 0 || err == nil || !strings.Contains(err.Error(), "the naive computation has no result") {
