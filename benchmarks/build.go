@@ -178,7 +178,8 @@ type module struct {
 	env         []string
 }
 
-// newModule writes a module into dir and downloads its dependencies. Unless a first build is measured, it also fills the build cache.
+// newModule writes a module into dir and downloads its dependencies. Unless a first build is measured, it also
+// fills the build cache.
 func newModule(ctx context.Context, dir string, c buildCase, t tree) (module, error) {
 	source, err := c.read(t)
 	m := module{buildCase: c, dir: dir, source: source, env: t.env}
@@ -213,7 +214,8 @@ func (m module) edit() error {
 	return os.WriteFile(filepath.Join(m.dir, "main.go"), []byte(strings.Replace(m.source, m.word, m.word+rand.Text(), 1)), 0o644)
 }
 
-// run runs the go command in the module. With -trimpath, later runs of the benchmark find the dependencies in the build cache.
+// run runs the go command in the module. With -trimpath, later runs of the benchmark find the dependencies in
+// the build cache.
 func (m module) run(ctx context.Context, args ...string) (*os.ProcessState, error) {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = m.dir

@@ -161,6 +161,7 @@ func plan(j job, engine string, s selection, start time.Time) []run {
 	var second run
 	live := &first
 	if engine == rig.Streams {
+		s.scale = max(0.1, s.scale) // in a thinner backlog, one fetch spans more event time than longGrace
 		first.grace, second.grace, live = longGrace, defaultGrace, &second
 		second.phases = []phase{{from: at, to: at + settling, records: settling, rate: 1000}} // a backlog would be out of order
 	}

@@ -54,7 +54,8 @@ var programs = map[string]func(t *processor.Topology, in topics, out string){
 	"foreign-key-join": foreignKeyJoin,
 }
 
-// Build adds the named query to t. It reads the topics that [nexmark.Kind.Topic] names for prefix, and writes the topic out.
+// Build adds the named query to t. It reads the topics that [nexmark.Kind.Topic] names for prefix, and writes
+// the topic out.
 func Build(t *processor.Topology, name, prefix, out string) error {
 	program, ok := programs[name]
 	if !ok {
