@@ -126,7 +126,7 @@ func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string
 			kind, src := src[0], src[1:]
 			switch kind {
 			case timerRow:
-				return nil, nil //nolint:nilnil // which is such a row
+				return nil, nil //nolint:nilnil // a timer row has no values
 			case earlyRow:
 				event, err := events.Decode(src)
 				return &row[T]{event: &event}, err

@@ -146,7 +146,7 @@ func rowsFrom[K any](kind byte, from int64) rowKey[K] {
 // in descending order, so state.Backward gives the earliest row first.
 func scan[K, V any](store *statestore.KeyValueStore[rowKey[K], *row[V]], kind byte, from rowKey[K], order statestore.Order, fn func(at rowKey[K]) bool) error {
 	sc := store.Range(opt.Some(rowKey[K]{kind: kind, at: math.MaxInt64, number: math.MaxInt64, bare: true}), opt.Some(from), order)
-	defer sc.Close() //nolint:errcheck // Err has told
+	defer sc.Close() //nolint:errcheck // Err reports any failure of the scan
 	for sc.Next() {
 		if at := sc.Key(); at.kind == kind && !fn(at) {
 			break

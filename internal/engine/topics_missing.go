@@ -31,12 +31,12 @@ func (su *topicSetup) missingTopic(ctx context.Context) error {
 	for try := range missingTries {
 		if try > 0 {
 			if err := backoff.Sleep(ctx, missingRetryWait); err != nil {
-				return nil //nolint:nilerr // nothing is known
+				return nil //nolint:nilerr // without a response, no topic counts as missing
 			}
 		}
 		found, err := su.cluster.Topics(ctx, names...)
 		if err != nil {
-			return nil //nolint:nilerr // nothing is known
+			return nil //nolint:nilerr // without a response, no topic counts as missing
 		}
 		i := slices.IndexFunc(names, func(name string) bool { _, ok := found[name]; return !ok })
 		if i < 0 {

@@ -158,11 +158,10 @@ type Node struct {
 	// the downstream nodes.
 	Global bool
 
-	// Input builds a source for one task. outs are its children's entries, in
-	// order; each is a func(processor.Record[K, V]) error of the source's types.
+	// Input builds a source for one task. outs are the entries of its children, in order.
 	Input func(env Env, outs []any) (Input, error)
-	// Make builds any other node for one task and returns its entry: a
-	// func(processor.Record[K, V]) error of the types of its input.
+	// Make builds any other node for one task, and returns its entry: the function that takes its records. The DSL
+	// chooses the type of that function.
 	Make func(env Env, outs []any) (any, error)
 	// Delete builds a second entry, for tombstones that the node's value type cannot represent. It is set on the first
 	// node of a table that is built from a stream, and on the sink of a repartition topic. See

@@ -135,7 +135,7 @@ func (s *core) gather(wasted, each int64) {
 	l := &liveRows{tree: newKeyTree(copiedDegree), gain: each + costOfOpening, credit: wasted, maxCredit: max(wasted, 8*each)}
 	l.values, l.rowBytes = s.values.slab.Make(0), s.values.slab.Size()+int64(unsafe.Sizeof(liveRow{})+unsafe.Sizeof(dirtyKey{}))
 	sc := s.openScanOf(s.buffers, span{ranges: []keyRange{{}}}, Forward)
-	defer sc.close() //nolint:errcheck // only after a return before the end
+	defer sc.close() //nolint:errcheck // the scan is still open only after an early return
 	for limit := s.liveLimit() / 2; sc.next(); {
 		l.tree.load(l.add(sc.key, liveRow{sc.timestamp, s.valueBytes(sc.value)}, sc.value))
 		if l.bytes > limit || int64(len(l.rows)) > max(wasted/costOfGathered, fewStale) {

@@ -30,7 +30,6 @@ var codes = []struct {
 	{seglog.ErrBadCodec, kerr.UnsupportedCompressionType},
 	{seglog.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{seglog.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
-	{seglog.ErrUnknownProducer, kerr.UnknownProducerID},
 	{seglog.ErrUnverified, kerr.InvalidTxnState}, // the transaction ended during its verification
 	{seglog.ErrTransactionState, kerr.InvalidTxnState},
 	{seglog.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},

@@ -397,7 +397,7 @@ func needsLogStart(err error) bool {
 	}
 	for _, rejected := range []error{
 		seglog.ErrInvalidRecord, errInvalidTimestamp, seglog.ErrOutOfOrderSequence,
-		seglog.ErrInvalidProducerEpoch, seglog.ErrUnknownProducer, seglog.ErrTransactionState,
+		seglog.ErrInvalidProducerEpoch, seglog.ErrTransactionState,
 	} {
 		if errors.Is(err, rejected) {
 			return true

@@ -21,10 +21,6 @@ var (
 
 	// ErrInvalidProducerEpoch: a newer epoch of this producer was seen (INVALID_PRODUCER_EPOCH).
 	ErrInvalidProducerEpoch = errors.New("producer epoch is fenced")
-	// ErrUnknownProducer is what brokers before Kafka 2.0 return for a producer without state (UNKNOWN_PRODUCER_ID).
-	// This log accepts such a producer with any sequence (KIP-360) and never returns the error. The error exists only
-	// for the broker's table of error codes.
-	ErrUnknownProducer = errors.New("unknown producer id")
 	// ErrUnverified: the batch is the first of a transaction, and it is not known that the transaction is open. See [Batch].
 	ErrUnverified = errors.New("transaction is not verified")
 	// ErrTransactionState: the producer has another transaction open (INVALID_TXN_STATE).

@@ -53,7 +53,7 @@ func (b *buffer[K, V]) read(keepTimes bool) error {
 // eachRow calls fn for the rows and then for the time rows. Before each call, it sets b.row to the row's store key.
 func (b *buffer[K, V]) eachRow(fn func(p bufferedKey[K], h bufferedChange[V], timestamp int64) error) error {
 	sc := b.store.All(statestore.Forward)
-	defer sc.Close() //nolint:errcheck // Err has told
+	defer sc.Close() //nolint:errcheck // Err reports any failure of the scan
 	for sc.Next() {
 		if err := b.setRow(sc.Key().key); err != nil {
 			return err

@@ -164,7 +164,7 @@ func (b *buffer[K, V]) eachTime(from, to int64, fn func(bufferedKey[K]) (bool, e
 		begin = b.passed
 	}
 	sc := b.store.Range(opt.Some(begin), end, statestore.Forward)
-	defer sc.Close() //nolint:errcheck // Err has told
+	defer sc.Close() //nolint:errcheck // Err reports any failure of the scan
 	for sc.Next() {
 		p := sc.Key()
 		if p.at > to {
