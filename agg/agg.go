@@ -101,8 +101,8 @@ func (g Reversible[V, A]) Merge(f func(a, b A) A) Full[V, A] {
 // That holds for counts, minima, maxima and sums of integers. It does not hold for a sum of floats, which rounds, or for
 // the first or last value.
 //
-// With this declaration, windows that emit on close do less work for the same results: they aggregate records before
-// their repartition topic, and overlapping windows share the aggregates of their common time.
+// With this declaration, windows that emit on close do less work for the same results. Records are aggregated before
+// their repartition topic, and the records that overlapping windows have in common are aggregated only once.
 func (g Mergeable[V, A]) InAnyOrder() Mergeable[V, A] {
 	return Mergeable[V, A]{Aggregator[V, A]{new(*g.adder)}.inAnyOrder().adder, g.merger}
 }
@@ -116,23 +116,23 @@ type Option[A any] interface {
 // function modifies the first of its two. clone returns a copy that shares none of the memory that they modify. If they
 // modify nothing, clone may return its argument. Default: a deep copy by reflection.
 //
-// An aggregation copies an aggregate before an update only if others may hold it. That is for each record if every
-// update is emitted, or if the error policy continues after a panic. Otherwise it is once after each commit that
-// emitted the aggregate, each lookup by a join and each load from the store, and when a sliding window starts from the
-// result of another.
+// An aggregation copies an aggregate before an update only if others may hold it. If every update is emitted, or if the
+// error policy continues after a panic, that means one copy for each record. Otherwise it means one copy after each
+// commit that emitted the aggregate, each lookup by a join and each load from the store, and one when a sliding window
+// starts from the result of another.
 func InPlace[A any](clone func(A) A) Option[A] { return inPlace[A]{clone} }
 
 type inPlace[A any] struct{ clone func(A) A }
 
 func (o inPlace[A]) cloner() (clone, share func(A) A) { return o.clone, nil }
 
-// appending is the option for slice aggregates that add only appends to. A holder of the clipped slice never sees later
-// appends, so it needs no copy.
+// appending is the option for an aggregate that is a slice, if the function add only appends to it. A holder of the
+// clipped slice never sees later appends, so it needs no copy.
 type appending[V any] struct{}
 
 func (appending[V]) cloner() (clone, share func([]V) []V) { return slices.Clone[[]V], slices.Clip[[]V] }
 
-// replacing is the option for aggregates that add replaces and never modifies.
+// replacing is the option for an aggregate that the function add replaces and never modifies.
 type replacing[A any] struct{}
 
 func (replacing[A]) cloner() (clone, share func(A) A) {

@@ -15,10 +15,10 @@ import (
 // Sum adds up the numbers that f returns. A sum that overflows N is an error, which the aggregation's error policy
 // handles.
 //
-// In the groups of a table, a sum of floats is the exact sum of the current rows, rounded once. So a NaN, an infinity
-// or an outlier leaves no trace after its row changes. A float32 sum over a stream without windows is exact too. Other
-// float sums round with each value, and it is an error if a float32 sum has grown so large that a value no longer
-// changes it.
+// When a table is aggregated, a sum of floats is the exact sum of the group's current rows, rounded once. So a NaN, an
+// infinity or an outlier leaves no trace after its row changes. A float32 sum over a stream without windows is exact
+// too. Other float sums round with each value, and it is an error if a float32 sum has grown so large that a value no
+// longer changes it.
 func Sum[V any, N Number](f func(V) N) Full[V, N] {
 	t := reflect.TypeFor[N]()
 	if t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64 {
@@ -79,10 +79,10 @@ func floatSum[V any, N Number](f func(V) N, bits int) Full[V, N] {
 	return g
 }
 
-// negligible is the share of a sum below which a value may be lost: a billion such values are a thousandth of the sum.
+// A value that is less than negligible times the sum may be rounded away: a billion of them change the sum by 0.1%.
 const negligible = 0x1p-40
 
-// checkFloatSum panics if sum, which is a+b as a float of that many bits, has overflowed or has lost b.
+// checkFloatSum panics if sum, the result of a+b, has overflowed or has rounded b away. bits is 32 or 64.
 func checkFloatSum(a, b, sum float64, bits int) {
 	switch {
 	case !finite(sum) && finite(a) && finite(b):

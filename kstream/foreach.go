@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// Foreach calls do for each record, for its side effects, and ends the chain. After a crash, do may be called again for
-// the same record.
+// Foreach calls the function do for each record, for its side effects, and returns no stream. After a crash, the
+// function may be called again for the same record.
 func (s *KStream[K, V]) Foreach(do func(processor.Record[K, V])) {
 	foreach(s.end(), func(r flow.Record) { do(flow.Typed[K, V](r)) })
 }

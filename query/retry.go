@@ -43,10 +43,10 @@ func (s *source) retry(ctx context.Context, o *options, what func() error) error
 	}
 }
 
-// errBehind says that a global table has not read a record yet.
+// errBehind means that a global table has not yet read a record that the query waits for.
 var errBehind = errors.New("the global table is not loaded yet")
 
-// again backs off and returns nil if err is worth a retry. Otherwise it returns the query's final error.
+// again waits and then returns nil if err is worth a retry. Otherwise it returns the query's final error.
 func (s *source) again(ctx context.Context, try int, o *options, err error) error {
 	if !isRetriable(err) {
 		return err

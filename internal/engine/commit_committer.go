@@ -18,7 +18,7 @@ type committer struct {
 	rejected atomic.Bool  // a broker has rejected records: see awaitDeadLetters
 }
 
-// run completes the worker's commits, one at a time, and purges records between them.
+// run completes the worker's commits, one at a time. In between, it deletes processed records from repartition topics.
 func (cm *committer) run(ctx context.Context) {
 	w := cm.worker
 	purge := newPurger(w.app)
@@ -89,8 +89,8 @@ func (cm *committer) awaitDeadLetters(c *commit) bool {
 	return true
 }
 
-// live returns the offsets of the tasks that were not dropped meanwhile. Another instance may have advanced a dropped
-// task, and its partitions may since have come back to this one.
+// live returns the offsets of c, without those of tasks that this instance has dropped since c began. Such an offset
+// may be stale even if the partition has come back: another instance may have committed a later one in between.
 func (c *commit) live() map[kafkaio.Partition]kafkaio.Position {
 	live := maps.Clone(c.offsets)
 	for _, p := range c.parts {

@@ -17,23 +17,23 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// A task that reads an ordered repartition topic (plan.Hop) restores event-time order, and so must know how far the
-// topic's writers are. The watermarker derives these watermarks in rounds, from the group's committed offsets and the
-// end offsets of the writers' inputs. Rounds run only while a task of this instance waits for a watermark, or holds
-// results that wait for a time that other instances advance.
+// A task that reads an ordered repartition topic (plan.Hop) restores event-time order, and so needs a watermark: how
+// far the topic's writers have progressed. The watermarker computes watermarks in rounds, from the group's committed
+// offsets and the end offsets of the writers' inputs. Rounds run only while a task of this instance waits for a
+// watermark, or holds results that become due when other instances advance event time.
 
 const (
 	// Rounds are roundInterval apart, or slowRound once nothing has changed for stalledAfter.
 	roundInterval, slowRound, stalledAfter = 50 * time.Millisecond, 250 * time.Millisecond, 2 * time.Second
-	// steadyRound replaces roundInterval once steadyAfter rounds in a row have found new records. In such a flow the
-	// records themselves show most readers how far their writers are.
+	// steadyRound replaces roundInterval once steadyAfter rounds in a row have found new records. In a steady flow,
+	// most readers learn their writers' progress from the records themselves.
 	steadyRound, steadyAfter = 200 * time.Millisecond, 4
 	// idleRound replaces slowRound if no record is waiting.
 	idleRound = time.Second
-	// roundTimeout ends the wait for a topic that matched a pattern and was deleted.
+	// roundTimeout limits a round, which could otherwise wait forever for a deleted topic that had matched a pattern.
 	roundTimeout = 10 * time.Second
-	// startsInterval is how often the log start offsets are read. They matter because no task commits an offset for
-	// deleted records.
+	// startsInterval is how often the log start offsets are read. No task commits an offset for deleted records, so
+	// without the start offsets such records would look unprocessed.
 	startsInterval = time.Second
 )
 

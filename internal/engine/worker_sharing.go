@@ -53,8 +53,8 @@ func feeds(writer, reader *plan.Sub) bool {
 	})
 }
 
-// mayShare reports whether the tasks of a plan may ever share workers. Calls and retry waits would hold up all tasks of
-// a shared worker.
+// mayShare reports whether the tasks of a plan may ever share workers. They may not if an operator makes asynchronous
+// calls or waits between retries, because that would hold up all tasks of a shared worker.
 func mayShare(p *plan.Plan, cfg *Config) bool {
 	if !cfg.ShareWorkers || maxRetryTime(p, &cfg.Policies) > 0 {
 		return false
@@ -75,8 +75,8 @@ func (wp *workerPool) inUse() int64 {
 	return int64(len(wp.all))
 }
 
-// judgeLoad passes an event to the judge, and moves the tasks if its decision changes. why is logged if the tasks are
-// spread.
+// judgeLoad calls the function event with the judge, and moves the tasks if the judge's decision changes. The string
+// why is logged as the cause if the tasks are spread over all workers.
 func (wp *workerPool) judgeLoad(why string, event func(j *load.Judge)) {
 	a := wp.app
 	if !wp.sharing.allowed {
@@ -118,7 +118,7 @@ func (wp *workerPool) watchLoad() {
 	})
 }
 
-// hasTasksApart reports whether the tasks of any pipeline have different home workers. The caller holds App.mu.
+// hasTasksApart reports whether any pipeline would use several workers without sharing. The caller holds App.mu.
 func (wp *workerPool) hasTasksApart() bool {
 	homes := map[int]*worker{}
 	for _, t := range wp.app.tasks.byID {
@@ -131,8 +131,8 @@ func (wp *workerPool) hasTasksApart() bool {
 	return false
 }
 
-// spreadIfBehind spreads the tasks over all workers if they share workers and this one cannot keep up. It reports
-// whether that is the case.
+// spreadIfBehind spreads the tasks over all workers if they share workers and w cannot keep up. It reports whether both
+// conditions hold.
 func (w *worker) spreadIfBehind(now time.Time) bool {
 	if !w.app.workers.sharing.on.Load() || !w.spells.Long(now) {
 		return false

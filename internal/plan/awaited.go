@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// This file determines who notices when a task commits, apart from the consumers of its results.
+// This file determines what waits for the commits of a task, apart from the consumers of its output topics.
 
 // HasSideEffects reports whether an operator of s acts on the outside world.
 func (s *Sub) HasSideEffects() bool {
@@ -17,9 +17,9 @@ func (s *Sub) HasSideEffects() bool {
 // IsAwaited reports whether any watermark depends on the commits of s.
 func (s *Sub) IsAwaited() bool { return len(s.order.awaiting[s]) > 0 }
 
-// AwaitedAt returns the event time from which a downstream result waits for the next commit of a task of s. committed is
-// the event time of the task's last commit. AwaitedAt returns math.MaxInt64 if no result ever waits, and NoTime if a
-// result may wait for any commit.
+// AwaitedAt returns an event time. Once a task of s reaches that time, a downstream result waits for the task's next
+// commit. The argument committed is the event time of the task's last commit. AwaitedAt returns math.MaxInt64 if no
+// result ever waits, and NoTime if a result may wait for any commit.
 func (s *Sub) AwaitedAt(committed int64) int64 {
 	at := int64(math.MaxInt64)
 	for _, n := range s.order.awaiting[s] {
@@ -32,8 +32,8 @@ func (s *Sub) AwaitedAt(committed int64) int64 {
 	return at
 }
 
-// findAwaiting finds, for each sub-topology, the operators that wait for its commits. These are the operators that
-// follow its ordered repartition topics, and those whose watermark its sources advance from other tasks.
+// findAwaiting finds the operators that wait for the commits of each sub-topology. An operator waits if it reads an
+// ordered repartition topic that the sub-topology writes, or if [TimeRule.Origins] lists a source of the sub-topology.
 func (o *ordering) findAwaiting(p *Plan, f flows, subs map[*Node]*Sub) {
 	o.awaiting = map[*Sub][]*Node{}
 	for _, h := range p.Hops {

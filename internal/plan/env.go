@@ -43,9 +43,9 @@ type Env interface {
 	// OutputAt is Output to one partition, for a sink with Partitioned set.
 	OutputAt(sink *Node, partition int32) Output
 	// Combine returns the aggregation for which the sink of a repartition topic may combine records, or nil if the sink
-	// must write each record. If it may combine, the task calls flush before each commit.
+	// must write each record. See [Partials]. If the sink may combine, the task calls flush before each commit.
 	Combine(sink *Node, flush func() error) (*Node, Combining)
-	// Tombstones returns the edge from a source to the entry function that target.Delete builds.
+	// Tombstones returns the function through which source sends tombstones to target. See [Node.Delete].
 	Tombstones(source, target *Node) any
 	// Current describes the input record that is being processed.
 	Current() *Current
@@ -53,8 +53,8 @@ type Env interface {
 	Drop(n *Node, reason string)
 	// DropMany is Drop for count records.
 	DropMany(n *Node, reason string, count int)
-	// DropLate is Drop for a record that is too late for windows of n. It is called once per record, not per window. A
-	// grace period longer by the given number of ms would have admitted the record.
+	// DropLate is Drop for a record that is too late for windows of n. It is called once per record, not per window.
+	// The last argument is how many more ms of grace period would have admitted the record.
 	DropLate(n *Node, by int64)
 	// Aside counts a late record that n sends to its side output for late records.
 	Aside(n *Node)
@@ -84,12 +84,12 @@ type Env interface {
 	// Retime announces that an operator with MayRetime is about to emit a record whose timestamp is not derived from
 	// the current [Instant]. See [Instant.Retimed].
 	Retime()
-	// AtTime registers run to be called when the event time of n advances without a record reaching n. next returns the
-	// earliest time at which run may have work, or math.MaxInt64 if nothing is pending. After run(now), next must
-	// return a time later than now. An operator with neither DelayMs nor Expires needs no next.
+	// AtTime registers the function run, which is called when the event time of n advances without a record reaching n.
+	// The function next returns the earliest time at which run may have work, or math.MaxInt64. After run(now), next
+	// must return a time later than now. An operator with neither DelayMs nor Expires needs no next.
 	AtTime(n *Node, next func() int64, run func(now int64) error)
-	// AtPause registers run to be called when the input has been idle for PauseMs of wall-clock time and no record is
-	// in flight. run is called repeatedly while waits returns true.
+	// AtPause registers the function run, which is called when the input has been idle for PauseMs of wall-clock time
+	// and no record is in flight. The calls repeat while the function waits returns true.
 	AtPause(n *Node, waits func() bool, run func() error)
 	// AppendTurn appends the turn of the current record: its position in event-time order, encoded as TurnBytes bytes
 	// that sort in that order. It appends nothing if no input runs ahead of another, as in the test driver.
@@ -97,9 +97,9 @@ type Env interface {
 	// AfterTurns registers sweep, which is called periodically with a turn that precedes all future records of n. If
 	// sweep reports that it has not ended, it is called again soon.
 	AfterTurns(n *Node, sweep func(turn []byte) (ended bool, err error))
-	// Clock returns the clock of the operator n, which calls run when it is due.
+	// Clock returns the event-time clock of n. The clock calls the function run when it reaches [Clock.Due].
 	Clock(n *Node, run func(now int64) error) *Clock
-	// InPortions registers n as an operator that processes due rows in chunks. n must have a name.
+	// InPortions lets n split the work on many due rows into chunks, with commits in between. n must have a name.
 	InPortions(n *Node, p *Portions)
 	// Schedule registers fn to run periodically. It may be called at any time.
 	Schedule(n *Node, s Schedule, fn func(at int64) error) (cancel func())
@@ -127,7 +127,7 @@ type Current struct {
 	// interceptors.
 	Fetched []Raw
 	// Again is true if the record is processed out of offset order: it is a delayed retry, a replayed dead letter, or
-	// has waited for [Portions].
+	// has waited for an operator to finish its chunks (see [Portions]).
 	Again bool
 	// Waited is set while an operator processes a record that it had buffered. It returns that record, for the
 	// dead-letter topic.
@@ -137,8 +137,8 @@ type Current struct {
 }
 
 // Position returns a number that increases with each processed record of a partition, and is the same when a record is
-// reprocessed after a crash. It is the offset of Raw, except downstream of a [Hop], whose records are not processed in
-// offset order.
+// reprocessed after a crash. It is the offset of Raw, except after an ordered repartition topic ([Hop]), whose
+// records are not processed in offset order.
 func (c *Current) Position() int64 { return c.Raw.Offset + c.Shift }
 
 // A Schedule defines when a punctuation is due: at the times Start + n*Every. If time jumps over several of them, the

@@ -10,8 +10,8 @@
 //   - The entry of a node is the typed function that receives its input records.
 //   - The origin of a source is its topic or its topic pattern. Sources with the same origin read the same records.
 //   - A [Hop] is an ordered repartition topic: its reader restores event-time order.
-//   - A loop is a hop whose reader also feeds it. In a plan with loops each input has a numbered stage, and never waits
-//     for inputs of a lower stage; see [Sub.StageOf]. This is unrelated to the type [Stage].
+//   - A loop is a hop whose reader also feeds it. In a plan with loops each input has a number, its stage, and never
+//     waits for inputs of a lower stage; see [Sub.StageOf]. This is unrelated to the type [Stage].
 //   - A [Detour] is an extra repartition topic in which records wait for a loop.
 //   - The [Instant] is the event time that the merged inputs of a task have reached. The watermark of each operator is
 //     derived from it.
@@ -95,7 +95,7 @@ func (g *Graph) HasStore(name string) bool { return g.stores[name] != nil }
 // FreeName returns name, with a number appended if a store or a repartition topic already uses it.
 func (g *Graph) FreeName(name string) string { return g.freeName(name, nil) }
 
-// freeName is FreeName for a repartition topic that may be shared with other children of the node from.
+// freeName is FreeName for a repartition topic. Children of the given node may share the topic, and so its name.
 func (g *Graph) freeName(name string, from *Node) string {
 	free := name
 	for i := 2; g.stores[free] != nil || g.routes[free] != nil && g.routes[free].From != from; i++ {
@@ -109,7 +109,7 @@ func (g *Graph) Fail(site, format string, args ...any) {
 	g.errs = append(g.errs, fmt.Errorf("%s: "+format, append([]any{site}, args...)...))
 }
 
-// Replays returns the name of the topic that records which dead letters were replayed.
+// Replays returns the name of the topic that keeps track of the replayed dead letters.
 func (p *Plan) Replays() string { return p.App + "-replays" }
 
 // Changelog returns the name of a store's changelog topic, as in Kafka Streams.

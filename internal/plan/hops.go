@@ -15,15 +15,15 @@ type Hop struct {
 	Writers []Writer
 	Sources []*Node // the sources whose records reach a sink of the topic within their task
 	Causes  []*Node // Sources, plus the sources that advance the stream time of an operator upstream of those sinks
-	Timers  []*Node // the operators that emit results into the topic when other tasks advance their time
-	// Loops is true if the reader's sub-topology feeds a writer's sub-topology, or is one itself. See [Sub.StageOf].
+	Timers  []*Node // the operators upstream of those sinks that emit when other tasks advance their watermark
+	// Loops is true if the sub-topology that reads the topic also writes it, directly or through others.
 	Loops  bool
 	Direct bool // see [Node.Direct]
-	// Combined is the aggregation for which the writer may combine records; nil: it must write each. See [Partials].
+	// Combined is the aggregation after the topic, if the writer may pre-aggregate records for it. See [Partials].
 	Combined *Node
 }
 
-// A Writer is a sink together with one stage of its input. Only the records of one Writer are written in order.
+// A Writer is a sink with one stage of its input (see [Sub.StageOf]). Each Writer writes its own records in order.
 type Writer struct {
 	Sub   *Sub
 	Sink  *Node
@@ -33,7 +33,7 @@ type Writer struct {
 // An ordering holds the event-time ordering rules that all sub-topologies of a plan share.
 type ordering struct {
 	hops      map[string]*Hop  // by topic
-	places    map[string]int32 // the tie-break position of each origin
+	places    map[string]int32 // see [Sub.PlaceOf]; by source topic or topic pattern
 	unordered map[string]bool  // repartition topics whose order does not matter, and which are therefore not hops
 	stages    stages
 	rules     map[*Node]TimeRule
@@ -141,7 +141,7 @@ func (o *ordering) causesFirst(hops []*Hop) (sorted []*Hop) {
 	return sorted
 }
 
-// union appends to all the nodes of more that it does not contain yet.
+// union returns the first list, extended by the nodes of the second that it lacks.
 func union(all, more []*Node) []*Node {
 	for _, n := range more {
 		if !slices.Contains(all, n) {
@@ -151,8 +151,8 @@ func union(all, more []*Node) []*Node {
 	return all
 }
 
-// needsOrder reports whether any result depends on the order of the records of sources. The final rows of a foreign-key
-// join do not, nor do the rows of tables derived from it. Only streams that observe their changes do.
+// needsOrder reports whether any result depends on the order of the records of sources. After a foreign-key join, the
+// final rows of tables are the same in any order, so only the streams of those tables' changes can depend on it.
 func (f flows) needsOrder(sources []*Node) bool {
 	downstream := f.downstream(sources)
 	if slices.ContainsFunc(downstream, func(n *Node) bool { return f.lookedUp[n] }) {

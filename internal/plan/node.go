@@ -63,8 +63,8 @@ type Node struct {
 	Keyless bool
 	// Windowed is true if the keys of a source or a sink contain windows, whether or not KeySuffix can separate them.
 	Windowed bool
-	// Direct is true if a source's topic exists only to make records wait for a loop; see [Detour]. Its records are
-	// ordered before all other effects of their input record, as they would be without the topic.
+	// Direct is true if a source's topic exists only to make records wait for a cycle in the topology; see [Detour]. In
+	// event-time order, its records come before all other results of the same input record, as without the topic.
 	Direct bool
 	// Table is true if the topic of a source or a sink holds the rows of a table, which must not expire.
 	Table bool
@@ -117,7 +117,7 @@ type Node struct {
 	// NextClose is set for an operator whose records have no visible effect until a window closes. It returns the first
 	// watermark after the given one at which a window may close.
 	NextClose func(watermark int64) int64
-	// Partials is set for an aggregation that can merge partial aggregates. Its first store names it.
+	// Partials is set for an aggregation that can merge partial aggregates. They are addressed to it by Stores[0].Name.
 	Partials *Partials
 	// ClosedBy is the downstream operator that emits this operator's windows when they close; nil: there is none.
 	ClosedBy *Node
@@ -129,14 +129,14 @@ type Node struct {
 	MayRetime bool
 	// Expires is true if an operator deletes rows by stream time, or by its watermark if [TimeRule.Follows] is set.
 	Expires bool
-	// Shortcut is true for the operators of a foreign-key join that are idle as long as the join's topics are ordered.
+	// Shortcut is true for the operators of a foreign-key join that emit nothing if the join's topics are ordered.
 	Shortcut bool
 	// LooksUp is the node whose rows an operator reads; nil: it uses only its own stores.
 	LooksUp *Node
 	// KeepEarlier adds an operator and a store that keep earlier versions of the rows of LooksUp. Build calls it once
-	// if LooksUp has a higher stage than this operator. Nil: earlier versions cannot be kept.
+	// if LooksUp has a higher stage (see [Sub.StageOf]) than this operator. Nil: earlier versions cannot be kept.
 	KeepEarlier func()
-	// Stays is true if the records of a detour's topic stay in the partition of the task that wrote them.
+	// Stays is true if the records of a [Detour] topic stay in the partition of the task that wrote them.
 	Stays bool
 	// Detour lets an operator's input wait for a loop; nil: the operator does not support that.
 	Detour Detour
@@ -197,7 +197,7 @@ type Store struct {
 	PerPartition bool
 	// MaxDisorderMs is how far records may be out of order before the store's operator fails; 0: no limit.
 	MaxDisorderMs int64
-	// Rules appear in the description.
+	// Rules are the settings of the store, such as its windows, that the topology description lists.
 	Rules Rules
 	// Java is used when state is taken over from Kafka Streams.
 	Java Java
@@ -205,8 +205,8 @@ type Store struct {
 	Shown *Shown
 	// Open creates the store of one task on top of its backing store.
 	Open func(base statestore.BackingStore, opt statestore.Options) statestore.Core
-	// Prefetchers returns the prefetchers that receive the keys of an input's upcoming records. It is set if the store
-	// is not read by exactly those keys.
+	// Prefetchers returns objects that load rows ahead of time, given the keys of upcoming records. It is set if the
+	// store is not read by exactly those keys.
 	Prefetchers func(open statestore.Core) []statestore.Prefetcher
 
 	topology string // the topology that added the store
@@ -247,7 +247,7 @@ type Raw struct {
 // decoding error is detected before time advances.
 type Input struct {
 	// Decode decodes a record and returns its event time: its timestamp, or the result of the source's extractor.
-	// before is the time of the earlier records in its partition. The caller keeps ownership of the record.
+	// The second argument is the time that the partition had reached before. The caller keeps ownership of r.
 	Decode func(r *Raw, before PartitionTime) (timestamp int64, err error)
 	// Run sends the record that was decoded last downstream.
 	Run func() error
@@ -270,7 +270,7 @@ type PartitionTime struct {
 
 // Date returns the event time of a record that lacks the time field, such as a tombstone. The record's own timestamp is
 // unsuitable: during a backfill it is the time of loading, far ahead of event time, and would block all later records.
-// Date therefore uses only the distance between timestamps.
+// Date therefore starts from p.Event, and adds at most the distance from p.Stamp to the timestamp.
 func (p PartitionTime) Date(r *Raw) int64 {
 	if p.Event < 0 || p.Stamp < 0 {
 		return max(p.Event, 0)

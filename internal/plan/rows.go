@@ -11,10 +11,10 @@ type Rows struct {
 	Suffix int `json:"suffix,omitempty"`
 	// OwnKeys is true if the program chooses the store's keys, which may then differ from the record keys.
 	OwnKeys bool `json:"ownKeys,omitempty"`
-	// Sent is the name of the committed time up to which closed windows were emitted; "": results are not emitted on
-	// window close.
+	// Sent is the name under which a task commits the time up to which it has emitted closed windows; "": results are
+	// not emitted on window close.
 	Sent string `json:"sent,omitempty"`
-	// DoneAfter is how far, in ms, that time must be past a row's time before the row is obsolete; 0: unknown.
+	// A row is obsolete once the time named by Sent is DoneAfter ms past the time in the row's key; 0: unknown.
 	DoneAfter int64 `json:"doneAfter,omitempty"`
 	// Slices is set for the format SliceRows.
 	Slices *Slices `json:"slices,omitempty"`
@@ -22,7 +22,8 @@ type Rows struct {
 	Foreign *Foreign `json:"foreign,omitempty"`
 }
 
-// Slices describes the hopping windows of a store whose rows may be slices. Its operator has the store's name.
+// Slices describes the hopping windows of a store whose rows may be slices: spans of time that several windows share.
+// The store's operator has the same name as the store.
 type Slices struct {
 	SizeMs    int64 `json:"sizeMs"`
 	AdvanceMs int64 `json:"advanceMs"`

@@ -18,9 +18,9 @@ import (
 type format struct {
 	// adapt rewrites the parts of a row that refer to its old partition. It returns false if the row is damaged.
 	adapt func(*rowMover, *plan.Raw) bool
-	// timeAt is the position of a row's time, counted from the end of its key; 0: the store has no clock record.
+	// timeAt is where a row's time starts, in bytes from the end of its key; 0: the store has no time, and no [clock].
 	timeAt int
-	// numbered is set if store keys end with a sequence number of the task. It extracts the record key from the value.
+	// numbered extracts the record key from a row's value. It is set if store keys end with a task's sequence number.
 	numbered layout.RowKey
 	// anywhere is true if a row is valid in any partition.
 	anywhere bool
@@ -60,7 +60,7 @@ func renumber(m *rowMover, r *plan.Raw) bool {
 	return true
 }
 
-// readdress updates a subscription so that responses go to the new partition of the left row.
+// readdress updates a subscription of a foreign-key join, so that responses go to the new partition of its left row.
 func readdress(m *rowMover, r *plan.Raw) bool {
 	if len(r.Value) != 4 {
 		return r.Value == nil
@@ -69,8 +69,8 @@ func readdress(m *rowMover, r *plan.Raw) bool {
 	return true
 }
 
-// forgetOffset clears the offset in a mark of package dedup, and forgetOrigin does the same for the rows of a pattern.
-// These operators recognize a reprocessed record by its offset, and in a new partition new records have lower offsets.
+// The operators of package dedup and of patterns store the offset of a record, to recognize it if it is reprocessed.
+// In a new partition, new records have lower offsets. So forgetOffset and forgetOrigin clear the stored offsets.
 
 func forgetOffset(_ *rowMover, r *plan.Raw) bool {
 	if len(r.Value) != 24 {
@@ -83,7 +83,7 @@ func forgetOffset(_ *rowMover, r *plan.Raw) bool {
 func forgetOrigin(_ *rowMover, r *plan.Raw) bool {
 	const early, partials = 1, 2
 	switch {
-	case r.Key[0] == early: // make the number negative, which means no origin, and keep the order
+	case r.Key[0] == early: // make the offset in the key negative (unknown), but keep the order of the keys
 		if turned := binary.BigEndian.Uint64(r.Key[9:]); turned <= math.MaxInt64 {
 			binary.BigEndian.PutUint64(r.Key[9:], turned+1<<62)
 		}

@@ -26,17 +26,17 @@ type rowMover struct {
 	times    times
 	write    writer
 
-	clocks map[int]clock // by remainder class; see times
+	clocks map[int]clock // the merged clock records, indexed like times.inherited
 	number uint64        // of the next numbered row
 
 	// State of the current old partition:
 	partition     int32
 	commit        int64                // the number of the last commit in the changelog
 	clock         opt.V[clock]         // the last clock record
-	sent, resumed int64                // the time up to which the old task emitted closed windows, and from which the new tasks do
+	sent, resumed int64                // the old task emitted closed windows up to m.sent; new tasks start at m.resumed
 	gone          int64                // see lastGone
-	numbered      map[string]*plan.Raw // the live rows, for formats in which the value determines the partition
-	strays        map[string]bool      // live rows that are not in the partition of their key
+	numbered      map[string]*plan.Raw // the undeleted rows, if format.numbered is set
+	strays        map[string]bool      // undeleted rows that are not in the partition of their key
 }
 
 // maxStrays limits the misplaced rows that are remembered in case a later record deletes them.
@@ -144,7 +144,7 @@ func (m *rowMover) end() error {
 	return nil
 }
 
-// finish writes the clocks, after the last old partition.
+// finish writes the clock records, in which window and session stores keep their time, after the last old partition.
 func (m *rowMover) finish() error {
 	for n := range m.to {
 		if c, ok := m.clocks[int(n)%len(m.times.inherited)]; ok {

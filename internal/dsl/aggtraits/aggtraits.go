@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package aggtraits passes the properties of an aggregator that only the operators need from package agg to them.
+// Package aggtraits lets the operators read properties of an aggregator that package agg does not export.
 package aggtraits
 
 import (
@@ -13,20 +13,20 @@ import (
 
 // Traits are the properties of an aggregator of values V into aggregates A.
 type Traits[V, A any] struct {
-	// InPlace is true if the aggregator's Owned methods may modify the aggregate that they are given.
+	// InPlace is true if the aggregator's methods such as AddOwned may modify the aggregate that they are given.
 	InPlace bool
 	// Share returns a view of an aggregate that no later AddOwned modifies, so that others may hold it while the
 	// aggregate grows. It is nil if only a copy is safe.
 	Share func(A) A
 	// IgnoresOrder is true if the result does not depend on the order of the values.
 	IgnoresOrder bool
-	// Narrow is true for a sum of less than 64 bits. Ordinary input overflows it, and which record then fails depends on
-	// how the values are grouped.
+	// Narrow is true for a sum of integers with fewer than 64 bits. It overflows easily, and merging partial sums
+	// would change which record fails.
 	Narrow bool
-	// Exact removes out from a and adds in without a rounding error, given the exact sum behind a. It is nil if the
-	// aggregator never rounds. An aggregation that removes values always uses it.
+	// Exact returns a with the value "out" removed and the value "in" added. sum holds a without rounding errors.
+	// Exact is nil if the aggregator never rounds. An aggregation that removes values always uses it.
 	Exact func(a A, sum *exactsum.Sum, out, in opt.V[V]) A
-	// Drifts is true if an aggregation that only adds needs Exact too.
+	// Drifts is true if rounding errors grow so fast that Exact is needed even where values are only added.
 	Drifts bool
 	// Err reports invalid arguments of the function that created the aggregator.
 	Err error
@@ -46,7 +46,7 @@ func (t *Traits[V, A]) Check(encoding string) error {
 // API.
 type Holder[V, A any] struct{ held Traits[V, A] }
 
-// sealed also keeps other types from implementing agg.Any. The compiler shows its name to a program that tries.
+// sealed is unexported, so that other types cannot implement agg.Any. The compiler's error then shows this name.
 func (h *Holder[V, A]) sealed() *Traits[V, A] { return &h.held }
 
 // An Aggregator is a type that embeds a [Holder]. Every aggregator of package agg is one.

@@ -9,12 +9,13 @@ import (
 	"github.com/millrace/millrace/processor"
 )
 
-// A combiner stands before the sink of a repartition topic in one task. It aggregates the records of each key and slice
-// of time, and writes the partial aggregates in their place: see [plan.Partials].
+// A combiner stands before the sink of a repartition topic in one task. It aggregates the records that have the same
+// key and the same slice, a span of time whose records all belong to the same windows. It writes these partial
+// aggregates in place of the records, and the aggregation after the topic merges them: see [plan.Partials].
 //
-// The results stay the same because the combiner writes everything that it holds before it takes a record at whose time
-// a window closes. All records in a partial aggregate are therefore late for the same windows, and the partial aggregate
-// takes the place of the last of them in event-time order.
+// The combiner writes all partial aggregates before it takes a record that closes a window. So all records in a partial
+// aggregate are late for the same windows, and the results stay the same. In event-time order, the partial aggregates
+// get the position of the last record that the combiner took.
 type combiner struct {
 	*plan.Partials
 	sink      *sink
@@ -26,8 +27,8 @@ type combiner struct {
 
 	index    map[string]int // by partial.id
 	partials []partial      // its spare capacity keeps aggregates for reuse
-	bytes    int64          // their memory
-	// The partial aggregates accept records while the watermark is at least from, and before until.
+	bytes    int64          // the memory that partials and index use
+	// The partial aggregates accept records while c.from <= watermark < c.until.
 	from, until int64
 
 	sliceStart, sliceEnd int64 // of the last record
@@ -49,7 +50,7 @@ const (
 	partialBytes   = 112     // the memory of a partial and of its entry in the index, without id and aggregate
 )
 
-// combining returns the entry of s, with a combiner before it if the plan allows one.
+// combining returns the function that takes the records for s. It goes through a combiner if the plan allows one.
 func combining(s *sink) Entry {
 	c := &combiner{sink: s}
 	n, task := s.env.Combine(s.node, c.flush)

@@ -21,8 +21,8 @@ const partialHeader = "mr.p"
 // maxPartialRecords is far more records than a task processes between two commits.
 const maxPartialRecords = 1<<31 - 1
 
-// A Partial is in the field Old of a [Record] whose Value is not one value, but the aggregate of several. Only an
-// operator that has [plan.Partials] receives such a record.
+// A Partial marks a [Record] whose Value is a partial aggregate: the aggregate of several input records. It is stored
+// in the record's field Old. Only an operator that has [plan.Partials] receives such a record.
 type Partial struct{ Records int }
 
 func appendPartialHeader(dst []byte, records uint64, store string) []byte {
@@ -41,8 +41,8 @@ func endsWithPartialHeader(headers []processor.Header) bool {
 	return len(headers) > 0 && headers[len(headers)-1].Key == partialHeader
 }
 
-// escaped returns the headers to write to a repartition topic for an ordinary record. If the program's last header has
-// the name partialHeader, an empty header of that name follows it, which the source removes.
+// escaped keeps an ordinary record from being taken for a partial aggregate. If the record's last header happens to be
+// named partialHeader, escaped appends an empty header of that name, which the source removes.
 func escaped(headers []processor.Header) []processor.Header {
 	if !endsWithPartialHeader(headers) {
 		return headers
@@ -50,7 +50,7 @@ func escaped(headers []processor.Header) []processor.Header {
 	return append(slices.Clip(headers), processor.Header{Key: partialHeader})
 }
 
-// unescaped removes the header that escaped has added. Tracing may have appended another one since.
+// unescaped removes the header that the function escaped has added. A tracing header may follow that header by now.
 func unescaped(headers []processor.Header) []processor.Header {
 	for i, h := range slices.Backward(headers) {
 		if h.Key == partialHeader {
@@ -83,14 +83,14 @@ type partialTarget struct {
 func newPartialReader(g *plan.Graph, source *plan.Node, outs []any) *partialReader {
 	p := &partialReader{graph: g, targets: map[string]*partialTarget{}}
 	for i, n := range source.Children {
-		if entry, direct := outs[i].(Entry); direct && n.Partials != nil { // a [plan.Delayed] edge holds only values
+		if entry, direct := outs[i].(Entry); direct && n.Partials != nil { // a [plan.Delayed] queues only plain values
 			p.targets[n.Stores[0].Name] = &partialTarget{n.Partials, entry, n.Partials.Values.Type.New()}
 		}
 	}
 	return p
 }
 
-// decodePartial is [source.decode] for a partial aggregate. An earlier version of the program may have written it.
+// decodePartial is [source.decode] for a partial aggregate, which may come from another version of the program.
 func (s *source) decodePartial(r *plan.Raw) error {
 	p := s.partials
 	records, store, err := parsePartialHeader(r.Headers[len(r.Headers)-1].Value)

@@ -13,11 +13,11 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 )
 
-// Sink adds a sink after s that writes a topic. All windows of a key go to that key's partition, even if the topic's
-// serde does not separate key and window.
+// Sink adds a sink after s that writes a topic. If the keys are windowed, the key without its window determines the
+// partition, even if the topic's serde does not separate the two.
 func (s Stream) Sink(topic string, internal bool, keys, values serdecore.Untyped) *plan.Node {
 	n := &plan.Node{Kind: plan.Sink, Op: "sink", Site: plan.Site(), Topic: topic, Internal: internal, Keys: textOf(keys), Values: textOf(values)}
-	if !internal { // the suffix of a repartition topic follows from its co-partitioned topics
+	if !internal { // a repartition topic takes its KeySuffix from the topics that it is co-partitioned with
 		n.KeySuffix = keys.Suffix
 	}
 	describeKeys(n, s.Key.Reflect())
@@ -73,7 +73,7 @@ func (s Stream) ReturnSink(topic string, keys, values serdecore.Untyped, choose 
 	n.Internal, n.Partitioned = true, false // the application creates the topic
 }
 
-// chosen returns a function that finds the output for the partition that choose returns.
+// chosen returns a function that calls choose for a record, and returns the output of the resulting partition.
 func chosen(env plan.Env, n *plan.Node, choose PartitionOf) func(Record) (plan.Output, error) {
 	count, byKey := env.Partitions(n), env.Output(n)
 	outs := make([]plan.Output, count)
@@ -127,8 +127,8 @@ type sink struct {
 	to           func(Record) (plan.Output, error)
 }
 
-// output returns an entry that encodes records and sends them to out, or to the output that to returns if to is not
-// nil.
+// output returns an entry that encodes records and sends them to out. If the function "to" is not nil, it selects the
+// output for each record instead.
 func output(env plan.Env, n *plan.Node, keys, values serdecore.Untyped, out plan.Output, to func(Record) (plan.Output, error)) Entry {
 	return withoutSchemaHeaders(n, newSink(env, n, keys, values, out, to).write)
 }

@@ -39,8 +39,8 @@ func InternalSource(t *processor.Topology, topic string, types Types, keys, valu
 	return Source(t, Reading{Topic: topic, Internal: true, Types: types, Keys: keys, Values: values})
 }
 
-// Source adds a source of a topic. A record with a null that its type cannot represent is an error, or is dropped and
-// counted: see [plan.Graph.NullKeyError]. For the tombstones of tables see [plan.Graph.TombstoneTargets].
+// Source adds a source of a topic. If a key or value is null and its Go type cannot represent null, the record is an
+// error, or is dropped and counted: see [plan.Graph.NullKeyError]. For tombstones see [plan.Graph.TombstoneTargets].
 func Source(t *processor.Topology, in Reading) Stream {
 	keys, values := in.Keys, in.Values
 	keys.Type, values.Type = in.Types.Key.Type, in.Types.Value.Type // an invalid serde has no type
@@ -108,16 +108,16 @@ type source struct {
 	slab         rawbytes.Slab
 	keepsHeaders bool // an operator may retain headers, so each record gets a copy
 
-	// A fetch buffer is reused once its records are processed. A serde must not retain the bytes that it decodes, and
-	// one that does would corrupt data silently. So each key and value is checked, and once one points into the buffer,
-	// buffers are left to the garbage collector.
+	// A fetch buffer is reused once its records are processed, so a serde that retains its input would corrupt data
+	// silently. The source therefore checks the pointers in each decoded key and value. If one points into the buffer,
+	// the source sets keeps, and buffers are no longer reused.
 	keyPointers, valuePointers pointers.Offsets
 	keeps                      *atomic.Bool // see [plan.Input.Keeps]; shared by all tasks
 
 	record   Record
 	null     string // the drop reason if the record has a null that its type cannot represent
 	unwanted bool
-	marked   bool // the record is a partial aggregate, or has headers that escaped has changed
+	marked   bool // the record is a partial aggregate, or the function escaped has added a header to it
 	deletes  bool // the record is a tombstone that goes to tables, or is an error
 }
 
@@ -200,7 +200,7 @@ func (s *source) run() error {
 	return s.next(r)
 }
 
-// take is decode and run in one.
+// take combines the methods decode and run: see [plan.Input.Take].
 func (s *source) take(r *plan.Raw, partitionTime, streamTime *int64) (_ bool, err error) {
 	if r.Key == nil && !s.hasNullKey || r.Value == nil && !s.hasNullValue || s.isMarked(r) {
 		return false, nil
@@ -231,7 +231,7 @@ func (s *source) take(r *plan.Raw, partitionTime, streamTime *int64) (_ bool, er
 	return true, s.next(Record{Key: to.key, Value: value, Timestamp: r.Timestamp, Headers: r.Headers})
 }
 
-// key decodes a key into to.
+// key decodes src into to.key.
 func (s *source) key(to *decodeBuffers, src []byte) error {
 	if s.plainKeys {
 		if short := s.shortKeys.Copy(src); short != nil {
@@ -248,7 +248,7 @@ func (s *source) key(to *decodeBuffers, src []byte) error {
 	return nil
 }
 
-// value decodes a value into to, and returns a pointer to it. It returns nil for a deleted row.
+// value decodes src into to.value, and returns that pointer. It returns nil for a deleted row.
 func (s *source) value(to *decodeBuffers, src []byte) (any, error) {
 	if s.rows && src == nil {
 		return nil, nil

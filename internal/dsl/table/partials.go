@@ -11,11 +11,12 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// maxPartialBytes bounds the aggregates that are combined. A larger one could cost more than the records that it replaces.
+// maxPartialBytes limits the size of a partial aggregate. A larger one could cost more than the records it replaces.
 const maxPartialBytes = 256
 
-// allowShortcuts tells the plan which work upstream of n, an aggregation over time windows, can be saved: commits while
-// no window closes, and records that can be combined. hasLate is true if late records go to a stream of their own.
+// allowShortcuts lets the tasks upstream of n, an aggregation over time windows, save work. They may commit less often
+// while no window closes, and may send one partial aggregate in place of several records: see [plan.Partials]. hasLate
+// is true if late records go to a stream of their own.
 func allowShortcuts(n *plan.Node, spec windowspec.Time, updater Updater, results serdecore.Untyped, emit window.EmitMode, hasLate bool) {
 	if spec.IsSliding() {
 		return
@@ -45,7 +46,7 @@ func isPartial(r *flow.Record) bool {
 	return ok
 }
 
-// updateFor returns the function that adds r to a result. lent says that others may hold that result.
+// updateFor returns the function that adds r to a result. The flag lent means that others may hold that result.
 func (s *Updater) updateFor(r *flow.Record, lent bool) UpdateFunc {
 	if isPartial(r) {
 		return s.Merge

@@ -35,7 +35,7 @@ func UpdateOf[V, A any](f func(opt.V[A], V) opt.V[A]) UpdateFunc {
 // An Updater holds the functions that add a value to the result of an aggregation.
 type Updater struct {
 	Result *statestore.Type
-	Next   UpdateFunc // does not modify the previous result; isolated ensures that
+	Next   UpdateFunc // never modifies the previous result: see [Updater.isolated]
 	Change UpdateFunc // like Next, but may modify what the previous result points to; nil if Next is as cheap
 	// Share turns a result into a view that no later Change modifies. It is nil if there is no such view.
 	Share func(p any)
@@ -44,9 +44,9 @@ type Updater struct {
 	Own func(p any)
 	// Exact replaces Next in aggregations without windows. It is nil if Next does not round.
 	Exact ExactUpdateFunc
-	// Merge is like Next, but its value is a result too: that of some other values. It modifies neither operand and
-	// always returns true. It is nil unless every order and grouping of the values gives exactly the same result. A sum
-	// that overflows 64 bits panics, as in Next.
+	// Merge is like Next, but the argument value is itself an aggregate of several values. It modifies neither operand
+	// and always returns true. It is nil unless every order and grouping of the values gives exactly the same result. A
+	// sum that overflows 64 bits panics, as in Next.
 	Merge UpdateFunc
 	// Check returns an error if the functions are invalid, or do not work with the result serde of that name. It may be
 	// nil.
@@ -60,8 +60,8 @@ type Updater struct {
 	undeclared bool        // the program has not declared whether its functions modify a result
 }
 
-// prepare returns the updater that an aggregation of in runs, and the serde of its results. It reports an invalid
-// updater as a topology error.
+// prepare returns the updater for an aggregation of the given stream, and the serde of its results. It reports an
+// invalid updater as a topology error.
 func (s Updater) prepare(in flow.Stream, o Options, what string) (Updater, serdecore.Untyped) {
 	values := valuesOf(in.T, o, s.Result, what)
 	if s.Check != nil {
@@ -153,9 +153,9 @@ func (s Updater) deleting(t *processor.Topology, o Options, what string) Updater
 	return s
 }
 
-// forTask returns the updater for n in one task. exposed says that others see each update. Without Share, a result may
-// be modified in place only if it is not exposed, and if a panic in n stops processing: otherwise the store would keep
-// a half-modified result.
+// forTask returns the updater for n in one task. The flag exposed means that other operators see each update. If Share
+// is nil, a result is modified in place only if it is not exposed and a panic in n stops processing. If processing
+// continued, the store would keep a half-modified result.
 func (s Updater) forTask(env plan.Env, n *plan.Node, exposed bool) Updater {
 	if s.Share == nil && (exposed || !env.Ends(n)) {
 		s.Change = nil
@@ -163,7 +163,7 @@ func (s Updater) forTask(env plan.Env, n *plan.Node, exposed bool) Updater {
 	return s
 }
 
-// updateFunc returns the function to use for a result. lent says that others may hold that result.
+// updateFunc returns the function to use for a result. The flag lent means that others may hold that result.
 func (s *Updater) updateFunc(lent bool) UpdateFunc {
 	if s.Change == nil || lent {
 		return s.Next
@@ -171,14 +171,14 @@ func (s *Updater) updateFunc(lent bool) UpdateFunc {
 	return s.Change
 }
 
-// exposes reports whether an operator after n may still see a result after its next update, given that each update is
-// emitted.
+// exposes reports whether an operator after n may still hold an emitted result when n updates that result again. It
+// assumes that n emits each update.
 func (s Updater) exposes(n *plan.Node, need *oldValueNeed) bool {
 	return !s.undeclared || need.on || !n.ValuesReleased()
 }
 
-// shared returns a view of result that others may hold while the store's own result is modified. It may use place for
-// the view.
+// shared returns a view of result that others may hold while the store's own result is modified. The view may be stored
+// in *place.
 func (s *Updater) shared(place, result any) any {
 	if s.Share == nil || result == nil {
 		return result
@@ -200,8 +200,8 @@ func (s Updater) sharing(next flow.Entry) flow.Entry {
 	}
 }
 
-// emitsEachUpdate reports whether an aggregation emits each update to some operator. aside is the number of children of
-// n that receive late records instead.
+// emitsEachUpdate reports whether an aggregation emits each update to some operator. The argument aside is the number
+// of children of n that receive late records, not results.
 func emitsEachUpdate(emit window.EmitMode, n *plan.Node, aside int) bool {
 	return emit == window.OnUpdate && len(n.Children) > aside
 }

@@ -54,7 +54,7 @@ func (s Time) LengthMs() int64 {
 	return s.SizeMs()
 }
 
-// RetentionMs is how long after its start a window's row may be read, in stream time.
+// RetentionMs is how long a window's row must stay readable, in stream time from the window's start.
 func (s Time) RetentionMs() int64 {
 	if s.sliding {
 		return 2*s.SizeMs() + s.GraceMs()
@@ -100,15 +100,15 @@ func (s Time) Starts(timestamp int64) (first, last int64) {
 	return first, timestamp / advance * advance
 }
 
-// Slice returns the times from start to before end that are in the same windows as timestamp. The windows must not be
-// sliding ones, and timestamp must not be negative.
+// Slice returns the range [start, end) of the times that are in exactly the same windows as timestamp. The windows must
+// not be sliding ones, and timestamp must not be negative.
 func (s Time) Slice(timestamp int64) (start, end int64) {
 	if s.IsCalendar() {
 		return s.calendar.bounds(timestamp)
 	}
 	size, advance := s.SizeMs(), s.AdvanceMs()
 	first, last := s.Starts(timestamp)
-	if start = last; first > 0 { // the window before the first has ended
+	if start = last; first > 0 { // the slice cannot start before the preceding window ends
 		start = max(last, first+size-advance)
 	}
 	return start, min(last+advance, first+size)

@@ -184,7 +184,7 @@ func (r *Run) Crash() {
 	}
 }
 
-// Upgrade is Crash, but the tasks restart with another version of the topology. It has the same sub-topologies.
+// Upgrade is Crash, but the tasks restart with another version of the topology, with the same sub-topologies.
 func (r *Run) Upgrade(top *processor.Topology) {
 	r.t.Helper()
 	p, err := plan.GraphOf(top).Build()

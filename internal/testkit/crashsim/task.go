@@ -145,7 +145,7 @@ func (l *simTask) resume() {
 	_, err := l.task.Run(l.run.wall, 1)
 	l.run.must(err)
 	for _, name := range l.sub.Topics(nil) {
-		l.task.Inputs().Behind(name, false) // a record may be waiting to learn that no other input has more records
+		l.task.Inputs().Behind(name, false) // the task may hold a record until its other inputs are known to be empty
 	}
 }
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fetchpacing decides when a member's connections rest, that is, delay their next fetch. It is a state machine
-// that starts no goroutine, reads no clock and does no I/O.
+// Package fetchpacing decides when a consumer's connections rest, that is, delay their next fetch. It is a state
+// machine that starts no goroutine, reads no clock and does no I/O.
 //
 // In a steady flow, a fetch returns only the few records that arrived during the previous fetch, and the request costs
-// far more than processing them. Their results would wait for the linger or the commit anyway. So the records wait at
-// the broker instead, and each connection fetches once per period.
+// far more than processing them. Their results would wait for the producer's linger or for the commit anyway. So the
+// records wait at the broker instead, and each connection fetches once per period. Its states and events are:
 //
 //	free -> Responded -> ready -> Polled -> resting -> the period ends, or another connection has records -> Responded ...
 //
 // A connection rests only while its fetches return immediately and drain the broker. All rests end together, and the
-// responses are polled together. No record therefore overtakes one that waits at another broker, and their results
-// share produce requests.
+// consumer polls the responses together. So no record overtakes one that waits at another broker, and the results of
+// all these records share produce requests.
 package fetchpacing
 
 import (
@@ -74,7 +74,7 @@ func (r *Pacer) AddConn() *Conn {
 	return l
 }
 
-// patience is the longest duration of a response that counts as prompt, and the longest that a poll waits for one.
+// patience is the time within which a response counts as prompt. It also limits how long a poll waits for a response.
 func (r *Pacer) patience() time.Duration { return r.period / 2 }
 
 // Responded records the outcome of a connection's request. It reports whether this ends the other connections' rest
@@ -89,7 +89,7 @@ func (r *Pacer) Responded(l *Conn, a Response, now time.Time) (wake bool) {
 	case !prompt:
 		l.points = max(l.points-slowCost, 0)
 	case rested && a.Records < 2 && r.until.Sub(r.from) >= r.patience():
-		if l.points -= wastedRestCost; l.points < enoughPoints { // the producer may be waiting for the result of each record
+		if l.points -= wastedRestCost; l.points < enoughPoints { // the sender may await each result before it sends more
 			l.points = 0
 		}
 	case a.Records > 0:
