@@ -20,7 +20,9 @@ var counting = table.Updater{Result: statestore.TypeOf[int64](), IgnoresValues: 
 	}
 	*now.(*int64) = n + 1
 	return true
-}, Merge: reducing(func(a, b int64) int64 { return a + b })}
+}, Merge: addCounts, MergePartial: addCounts}
+
+var addCounts = reducing(func(a, b int64) int64 { return a + b })
 
 // reduce returns the updater of Reduce.
 func reduce[V any](f func(V, V) V) table.Updater {
@@ -54,8 +56,10 @@ func aggregate[V, A any](a agg.Any[V, A]) table.Updater {
 	}
 	traits := aggtraits.Of[V, A](a)
 	updater := table.Updater{Result: statestore.TypeOf[A](), Check: traits.Check, IgnoresOrder: traits.IgnoresOrder, Next: next}
-	if m, ok := a.(agg.WithMerge[V, A]); ok && traits.IgnoresOrder && !traits.Narrow {
-		updater.Merge = reducing(m.Combine)
+	if m, ok := a.(agg.WithMerge[V, A]); ok {
+		if updater.MergePartial = reducing(m.Combine); traits.IgnoresOrder && !traits.Narrow {
+			updater.Merge = updater.MergePartial
+		}
 	}
 	if change := traits.Exact; traits.Drifts {
 		updater.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {

@@ -4,6 +4,7 @@ package flow
 
 import (
 	"encoding/binary"
+	"fmt"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
@@ -137,7 +138,12 @@ func (c *combiner) flush() error {
 }
 
 // writePartials bypasses the error policy: a partial aggregate has no single input record that could be skipped.
-func (c *combiner) writePartials() error {
+func (c *combiner) writePartials() (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("encode a partial aggregate for store %q: %v", c.store, v)
+		}
+	}()
 	for i := range c.partials {
 		p := &c.partials[i]
 		value, err := c.encoder.Encode(p.aggregate)

@@ -15,7 +15,7 @@ import (
 // This file has the format of a partial aggregate in a repartition topic, and the part of a source that reads one. The
 // format is specified in docs/reference/repartition.md, and combiner.go writes it.
 
-// partialHeader is the name of the last header of a partial aggregate.
+// partialHeader is the name of the header that marks a partial aggregate.
 const partialHeader = "mr.p"
 
 // maxPartialRecords is far more records than a task processes between two commits.
@@ -37,32 +37,37 @@ func parsePartialHeader(b []byte) (records int, store []byte, err error) {
 	return int(n), b[size:], nil
 }
 
-func endsWithPartialHeader(headers []processor.Header) bool {
-	return len(headers) > 0 && headers[len(headers)-1].Key == partialHeader
+// findPartialHeader returns the index of the last header named partialHeader, or -1. Tracing and interceptors may have
+// appended other headers after it.
+func findPartialHeader(headers []processor.Header) int {
+	for i, h := range slices.Backward(headers) {
+		if h.Key == partialHeader {
+			return i
+		}
+	}
+	return -1
 }
 
-// escaped keeps an ordinary record from being taken for a partial aggregate. If the record's last header happens to be
-// named partialHeader, escaped appends an empty header of that name, which the source removes.
+// escaped keeps an ordinary record from being taken for a partial aggregate. If one of the record's headers happens to
+// be named partialHeader, escaped appends an empty header of that name, which the source removes.
 func escaped(headers []processor.Header) []processor.Header {
-	if !endsWithPartialHeader(headers) {
+	if findPartialHeader(headers) < 0 {
 		return headers
 	}
 	return append(slices.Clip(headers), processor.Header{Key: partialHeader})
 }
 
-// unescaped removes the header that the function escaped has added. A tracing header may follow that header by now.
+// unescaped removes the header that the function escaped has added.
 func unescaped(headers []processor.Header) []processor.Header {
-	for i, h := range slices.Backward(headers) {
-		if h.Key == partialHeader {
-			return slices.Concat(headers[:i], headers[i+1:])
-		}
+	if i := findPartialHeader(headers); i >= 0 {
+		return slices.Concat(headers[:i], headers[i+1:])
 	}
 	return headers
 }
 
 // isMarked reports whether r is a partial aggregate, or has escaped headers.
 func (s *source) isMarked(r *plan.Raw) bool {
-	return s.partials != nil && endsWithPartialHeader(r.Headers)
+	return s.partials != nil && findPartialHeader(r.Headers) >= 0
 }
 
 // A partialReader passes the partial aggregates of a repartition topic to their aggregation, in one task.
@@ -91,19 +96,15 @@ func newPartialReader(g *plan.Graph, source *plan.Node, outs []any) *partialRead
 }
 
 // decodePartial is [source.decode] for a partial aggregate, which may come from another version of the program.
-func (s *source) decodePartial(r *plan.Raw) error {
+func (s *source) decodePartial(r *plan.Raw, header []byte) error {
 	p := s.partials
-	records, store, err := parsePartialHeader(r.Headers[len(r.Headers)-1].Value)
+	records, store, err := parsePartialHeader(header)
 	if err != nil {
 		return err
 	}
 	to := p.targets[string(store)]
-	if to == nil && p.graph.HasStore(string(store)) {
-		return fmt.Errorf("the record is a partial aggregate for store %q, whose aggregation can no longer merge it: "+
-			"run the previous version of the program until its input is stopped and its lag is zero, then deploy this one", store)
-	}
 	if to == nil {
-		s.null = "partial aggregate for a store that was removed"
+		s.record, p.next = Record{Old: &p.partial}, s.withoutTarget(string(store), records)
 		return nil
 	}
 	if err := s.key(&s.decoded, r.Key); err != nil {
@@ -115,4 +116,17 @@ func (s *source) decodePartial(r *plan.Raw) error {
 	p.partial.Records, p.next = records, to.entry
 	s.record = Record{Key: s.decoded.key, Value: to.aggregate, Old: &p.partial, Timestamp: r.Timestamp}
 	return nil
+}
+
+// withoutTarget returns the entry for a partial aggregate that no operator of this version of the program can merge.
+func (s *source) withoutTarget(store string, records int) Entry {
+	return func(Record) error {
+		if !s.partials.graph.HasStore(store) { // the records belong to the removed store, like all before them
+			s.env.DropMany(s.node, "combined for a store that was removed", records)
+			return nil
+		}
+		// No error policy applies, because skipping would lose the records.
+		return fmt.Errorf("another version of the program has combined records for store %q, which this version cannot merge: "+
+			"run only that version until its input is stopped and its lag is zero", store)
+	}
 }

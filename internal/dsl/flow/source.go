@@ -140,8 +140,10 @@ func (s *source) newDecodeBuffers() decodeBuffers {
 
 func (s *source) decode(r *plan.Raw, before plan.PartitionTime) (_ int64, err error) {
 	s.null, s.unwanted, s.marked = "", false, s.isMarked(r)
-	if s.marked && len(r.Headers[len(r.Headers)-1].Value) > 0 {
-		return r.Timestamp, s.decodePartial(r)
+	if s.marked {
+		if header := r.Headers[findPartialHeader(r.Headers)].Value; len(header) > 0 {
+			return r.Timestamp, s.decodePartial(r, header)
+		}
 	}
 	nullValue := r.Value == nil && !s.hasNullValue
 	s.deletes = nullValue && r.Key != nil && s.tombstones.matter()

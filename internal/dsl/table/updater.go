@@ -48,6 +48,9 @@ type Updater struct {
 	// and always returns true. It is nil unless every order and grouping of the values gives exactly the same result. A
 	// sum that overflows 64 bits panics, as in Next.
 	Merge UpdateFunc
+	// MergePartial is Merge for a partial aggregate from a repartition topic. It is set for every aggregator that can
+	// merge, because another version of the program may have declared that order does not matter.
+	MergePartial UpdateFunc
 	// Check returns an error if the functions are invalid, or do not work with the result serde of that name. It may be
 	// nil.
 	Check func(encoding string) error
@@ -149,6 +152,7 @@ func (s Updater) deleting(t *processor.Topology, o Options, what string) Updater
 		return func(now, old, value any) bool { return update(now, old, value) && !empty(now) }
 	}
 	s.Next, s.Change = checked(s.Next), checked(s.Change)
+	s.MergePartial = checked(s.MergePartial)
 	s.Merge = nil // a deletion depends on the order of the values
 	return s
 }

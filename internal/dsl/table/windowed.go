@@ -76,7 +76,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 		out.Node.Use = updater.use(untypedKeys, o.Emit)
 	}
 	out.Node.UsesWatermark, out.Node.Untimely = true, o.Emit == window.OnCommit
-	allowShortcuts(out.Node, spec, updater, results, o.Emit, late != nil)
+	allowShortcuts(out.Node, spec, updater, results, o, late != nil)
 	length := spec.LengthMs()
 	if spec.IsCalendar() {
 		length += longestClockChange

@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/window"
 )
 
@@ -126,6 +127,10 @@ func TestRecordsAreCombinedOnlyIfNobodyCanTell(t *testing.T) {
 			return w.Aggregate("minutes", tallying, ktable.DeleteIf(func(t tally) bool { return t.Count == 0 }))
 		}, 101},
 		"another aggregation": {func(w timeWindowed) tallies { w.Reduce("texts", pair); return combinable(w) }, 101},
+		"floats in JSON": {func(w timeWindowed) tallies {
+			largest := w.Aggregate("minutes", agg.Max(func(string) float64 { return 100 }), ktable.Values(serde.JSON[opt.V[float64]]()))
+			return largest.MapValues(func(n opt.V[float64]) tally { return tally{Count: int64(n.Value)} })
+		}, 101},
 		"stream time": {func(w timeWindowed) tallies {
 			rows := combinable(w)
 			withStreamTime(countsOf(rows).SelectKey(all), "times")
@@ -214,7 +219,8 @@ func leavePartials(t *testing.T) *site {
 	first.stop()
 	s := newSite(t, 1, "orders", repartitioned.Topic)
 	for _, r := range first.Records(repartitioned) {
-		r.Headers = r.Headers[:1] // without its place in event-time order, it comes first
+		// Without its place in event-time order it comes first. An interceptor could add the other header.
+		r.Headers = []plan.Header{r.Headers[0], {Key: "other"}}
 		s.Append(repartitioned.Topic, 0, r)
 	}
 	s.write("orders", at(20, "a", 0))
@@ -227,9 +233,10 @@ func TestANewVersionMergesThePartialAggregatesThatItFinds(t *testing.T) {
 		rows func(timeWindowed) tallies
 		want []string
 	}{
-		"every update":        {func(w timeWindowed) tallies { return combinable(w.Emit(window.OnUpdate)) }, []string{"k=10@9", "k=11@20", "k=1@60000"}},
-		"another aggregation": {func(w timeWindowed) tallies { w.Reduce("texts", pair); return combinable(w) }, []string{"k=11@20"}},
-		"another store":       {func(w timeWindowed) tallies { return w.Aggregate("renamed", tallying) }, []string{"k=1@20"}},
+		"every update":            {func(w timeWindowed) tallies { return combinable(w.Emit(window.OnUpdate)) }, []string{"k=10@9", "k=11@20", "k=1@60000"}},
+		"another aggregation":     {func(w timeWindowed) tallies { w.Reduce("texts", pair); return combinable(w) }, []string{"k=11@20"}},
+		"no declaration of order": {func(w timeWindowed) tallies { return w.Aggregate("minutes", mergedTallies) }, []string{"k=11@20"}},
+		"another store":           {func(w timeWindowed) tallies { return w.Aggregate("renamed", tallying) }, []string{"k=1@20"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -244,11 +251,12 @@ func TestANewVersionMergesThePartialAggregatesThatItFinds(t *testing.T) {
 func TestANewVersionThatCannotMergeAPartialAggregateSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := leavePartials(t)
-		s.start(topologyOf(func(w timeWindowed) tallies { return w.Aggregate("minutes", mergedTallies) }))
+		s.policies[plan.Decoding].Action, s.policies[plan.Processing].Action = plan.Skip, plan.Skip
+		s.start(topologyOf(func(w timeWindowed) tallies { return w.Aggregate("minutes", agg.Of(tallying.Init, tallying.Add)) }))
 		expect(t, s.results())
 		app := s.apps[0]
 		s.apps = nil
-		if err := app.Close(context.Background()); err == nil || !strings.Contains(err.Error(), `partial aggregate for store "minutes"`) {
+		if err := app.Close(context.Background()); err == nil || !strings.Contains(err.Error(), `combined records for store "minutes"`) {
 			t.Errorf("the application ends with %v", err)
 		}
 	})
