@@ -43,7 +43,7 @@ type Progress struct {
 	// Silences counts how often the instance stopped writing because it had not heard from its group for a session
 	// timeout, as after a pause of the process or while the brokers were unreachable.
 	Silences   int64
-	FetchRests int64 // pauses of up to 50 ms between fetches, which let a steady flow form larger batches
+	FetchRests int64 // pauses of up to 100 ms between fetches, which let a steady flow form larger batches
 	Moves      int64 // moves of a task to another worker of this instance, when the load falls or rises
 	Workers    int   // workers that have tasks
 	// Watched is the number of other instances that this one monitors, to detect a crash before the session timeout.

@@ -29,7 +29,7 @@ type Progress struct {
 	// and so may have reassigned the tasks. That happens after the process was suspended, or while the brokers are
 	// unreachable.
 	Silences int64
-	// FetchRests counts the pauses between fetches under a steady load. Each lasts at most 50 ms.
+	// FetchRests counts the pauses between fetches under a steady load. Each lasts at most 100 ms.
 	FetchRests int64
 	// Moves counts the moves of tasks between this instance's workers, as the load becomes light or rises again.
 	Moves int64

@@ -17,10 +17,10 @@ import (
 //   - the instance has served a query recently.
 
 // The commit policy under exactly-once, if Config.CommitInterval is not set.
-var defaultCommitPolicy = commitpacing.Policy{Interval: 100 * time.Millisecond, UnseenInterval: time.Second, Burst: 4}
+var defaultCommitPolicy = commitpacing.Policy{Interval: 200 * time.Millisecond, UnseenInterval: time.Second, Burst: 4}
 
 // maxFetchPeriod bounds the time that records wait at the broker in a steady flow.
-const maxFetchPeriod = 50 * time.Millisecond
+const maxFetchPeriod = 100 * time.Millisecond
 
 // commitPolicy returns the policy for a Config whose defaults are not set yet.
 func (c *Config) commitPolicy() commitpacing.Policy {

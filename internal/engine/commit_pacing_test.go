@@ -115,11 +115,11 @@ func TestASteadyFlowCommitsAsOftenAsSomebodyCanSee(t *testing.T) {
 		fetches     int64
 		longest     time.Duration
 	}{
-		"results all the time":     {noSteps, 0, nothing, 9, 10, 21, 150 * time.Millisecond},
-		"a given interval":         {noSteps, 500 * time.Millisecond, nothing, 2, 2, 21, 550 * time.Millisecond},
-		"windows that close":       {closingWindows, 0, nothing, 1, 1, 21, 350 * time.Millisecond},
-		"windows that are read":    {closingWindows, 0, queryCounts, 9, 10, 21, 350 * time.Millisecond},
-		"side effects beside them": {withForeach, 0, nothing, 9, 10, 250, 350 * time.Millisecond},
+		"results all the time":     {noSteps, 0, nothing, 4, 5, 11, 300 * time.Millisecond},
+		"a given interval":         {noSteps, 500 * time.Millisecond, nothing, 2, 2, 11, 600 * time.Millisecond},
+		"windows that close":       {closingWindows, 0, nothing, 1, 1, 11, 450 * time.Millisecond},
+		"windows that are read":    {closingWindows, 0, queryCounts, 4, 5, 11, 650 * time.Millisecond},
+		"side effects beside them": {withForeach, 0, nothing, 4, 5, 250, 650 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := runPaced(t, tt.operators, tt.interval, tt.during)
