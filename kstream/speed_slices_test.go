@@ -22,7 +22,7 @@ func BenchmarkOverlap(b *testing.B) {
 				s := newSpeedTask(b, func(in, _ *kstream.KStream[int64, int64]) {
 					in.GroupByKey().Windowed(window.Hopping(size, time.Second)).Emit(window.OnClose).Count("n").To(topic.Of[window.Key[int64], int64]("out"))
 				})
-				for s.keys = keys; s.at < size.Milliseconds(); {
+				for s.keys = keys; s.at < size.Milliseconds()+10_000; {
 					s.run(b, false)
 				}
 				for b.Loop() {

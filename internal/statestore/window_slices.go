@@ -85,13 +85,23 @@ func (s *WindowCore) WindowsAt(place []byte) (key []byte, first, last int64, err
 // loadStack fills st with the rows of a key, for the windows from a start on.
 func (s *WindowCore) loadStack(st *sliceStack, key []byte, from int64) error {
 	st.reset(from + s.slicing.ahead())
-	rows, at := s.scan(oneKeyOnly(key), from, s.slicing.lastFor(st.until), Backward), timedScan{store: &s.timedCore}
+	defer st.loaded()
+	return s.addSlices(st, key, from, s.slicing.lastFor(st.until), func(r slice) bool { return st.begun(r, from) })
+}
+
+// fillGap makes the stack of a key exact for the window at from, and maybe for later ones.
+func (s *WindowCore) fillGap(st *sliceStack, key []byte, from int64) error {
+	return s.addSlices(st, key, from, st.openGap(from), func(r slice) bool { return st.first(r) < from })
+}
+
+// addSlices adds the wanted slices of a key whose last window is in [from, to].
+func (s *WindowCore) addSlices(st *sliceStack, key []byte, from, to int64, wanted func(slice) bool) error {
+	rows, at := s.scan(oneKeyOnly(key), from, to, Backward), timedScan{store: &s.timedCore}
 	for _, _, ok := at.next(rows); ok; _, _, ok = at.next(rows) {
-		if r := (slice{at.time, uint32(at.rest)}); st.begun(r, from) {
+		if r := (slice{at.time, uint32(at.rest)}); wanted(r) {
 			st.add(r, rows.value, rows.timestamp)
 		}
 	}
-	st.loaded()
 	return rows.err
 }
 

@@ -186,12 +186,16 @@ func (r *sliceRelease) advance(from int64, fn releaser) (more bool, _ error) {
 	if st == nil {
 		st = newSliceStack(s.slicing)
 	}
+	var err error
 	if from > st.until {
-		if err := s.loadStack(st, r.key, from); err != nil {
-			return false, err
-		}
+		err = s.loadStack(st, r.key, from)
+	} else if from > st.exact {
+		err = s.fillGap(st, r.key, from)
 	}
-	r.done = min(r.to, st.until)
+	if err != nil {
+		return false, err
+	}
+	r.done = min(r.to, st.exact)
 	if err := st.each(from, r.done, s.readerOf(r.key), func(start int64, v slab.Ref, timestamp int64, failed error) error {
 		if failed != nil {
 			return s.mergeFailed(failed)

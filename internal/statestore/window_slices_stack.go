@@ -16,10 +16,12 @@ import (
 // the slices that count for all remaining windows. The front has an aggregate for each window at which slices leave.
 // After until, the owner reads the slices again, which moves them from the back to the front.
 //
-// The merge ignores order, so a late slice can enter anywhere.
+// The merge ignores order, so a late slice can enter anywhere. To save memory, the front may have gaps after its next
+// few windows. The owner fills each gap when it reaches it, from the few slices that leave there.
 type sliceStack struct {
 	*slicing
 	until   int64
+	exact   int64      // the front has no gap up to this window
 	reach   int64      // the last window of any slice that has entered
 	parts   []partial  // the result, the back, and the front by descending last
 	merged  slab.Slice // the values of parts
@@ -63,7 +65,7 @@ func newSliceStack(c *slicing) *sliceStack {
 
 // reset empties the stack. The caller then passes each slice to begun, best the latest first, and calls loaded.
 func (st *sliceStack) reset(until int64) {
-	st.until, st.reach, st.pending = until, NoTime, st.pending[:0]
+	st.until, st.exact, st.reach, st.pending = until, until, NoTime, st.pending[:0]
 	st.merged.Delete(frontParts, len(st.parts))
 	st.parts = st.parts[:frontParts]
 	clear(st.parts)
@@ -80,8 +82,9 @@ func (st *sliceStack) begun(r slice, from int64) bool {
 
 func (st *sliceStack) loaded() { slices.SortFunc(st.pending, st.compare) }
 
+// compare orders pending. Of slices that enter together, the latest is first: add then merges each only once.
 func (st *sliceStack) compare(a, b slice) int {
-	return cmp.Or(cmp.Compare(st.first(a), st.first(b)), cmp.Compare(a.seq, b.seq))
+	return cmp.Or(cmp.Compare(st.first(a), st.first(b)), cmp.Compare(b.last, a.last), cmp.Compare(a.seq, b.seq))
 }
 
 // expect announces a slice that was created after the stack was loaded.
@@ -108,7 +111,7 @@ func (st *sliceStack) add(r slice, v slab.Ref, timestamp int64) {
 	for ; i > frontParts && st.parts[i-1].last <= r.last; i-- {
 		st.join(i-1, p, v)
 	}
-	if i < len(st.parts) && st.parts[i].last == r.last {
+	if r.last > st.exact || i < len(st.parts) && st.parts[i].last == r.last {
 		return
 	}
 	st.parts = slices.Insert(st.parts, i, partial{last: r.last})
@@ -156,15 +159,10 @@ func (st *sliceStack) next(from int64) int64 {
 }
 
 // each passes the windows that start in [from, to] to take. from is after the windows of earlier calls, and to is at
-// most until.
+// most exact.
 func (st *sliceStack) each(from, to int64, read sliceReader, take windowTaker) error {
 	for start := st.next(from); start <= to; start = st.next(start + 1) {
-		n := len(st.parts)
-		for n > frontParts && st.parts[n-1].last < start {
-			n--
-		}
-		st.merged.Delete(n, len(st.parts))
-		st.parts = st.parts[:n]
+		st.leave(start)
 		st.parts[resultPart] = partial{}
 		if err := st.enter(start, read); err != nil {
 			return err
@@ -182,6 +180,26 @@ func (st *sliceStack) each(from, to int64, read sliceReader, take windowTaker) e
 		}
 	}
 	return nil
+}
+
+// leave drops the slices that do not count for the window at start.
+func (st *sliceStack) leave(start int64) {
+	n := len(st.parts)
+	for n > frontParts && st.parts[n-1].last < start {
+		n--
+	}
+	st.merged.Delete(n, len(st.parts))
+	st.parts = st.parts[:n]
+}
+
+// openGap prepares the gap that the window at from lies in. The caller then adds the slices that have begun and whose
+// last window is in [from, to].
+func (st *sliceStack) openGap(from int64) (to int64) {
+	st.leave(from)
+	if st.exact = st.until; len(st.parts) > frontParts {
+		st.exact = st.parts[len(st.parts)-1].last
+	}
+	return st.exact - 1
 }
 
 // enter adds the slices that begin with the window at start, and merges that window's result.
@@ -206,15 +224,32 @@ func (st *sliceStack) enter(start int64, read sliceReader) error {
 	return nil
 }
 
-// trim frees memory: it lowers until so that the front and pending have about depth elements each.
+// thin keeps the next n aggregates of the front, and up to n evenly spaced ones of the rest.
+func (st *sliceStack) thin(n int) {
+	near, to := len(st.parts)-n, frontParts
+	st.exact = min(st.exact, st.parts[near].last)
+	if st.parts[frontParts].last >= st.until { // trim has lowered until, so a gap could mix slices of front and back
+		st.until = st.exact
+	}
+	for i, step := frontParts, (near-frontParts+n-1)/n; i < len(st.parts); i++ {
+		if i >= near || (near-i)%step == 0 {
+			st.parts[to] = st.parts[i]
+			st.values.slab.Copy(st.merged.At(to), st.merged.At(i))
+			to++
+		}
+	}
+	st.merged.Delete(to, len(st.parts))
+	st.parts = st.parts[:to]
+}
+
+// trim frees memory: it leaves the front and pending about depth elements each.
 func (st *sliceStack) trim(depth int) {
-	if extra := len(st.parts) - frontParts - depth; extra > 0 {
-		st.parts = slices.Delete(st.parts, frontParts, frontParts+extra)
-		st.merged.Delete(frontParts, frontParts+extra)
-		st.until = min(st.until, st.parts[frontParts].last)
+	if len(st.parts)-frontParts > depth {
+		st.thin(depth / 2)
 	}
 	if len(st.pending) > depth {
-		st.until = min(st.until, st.first(st.pending[depth-1]))
+		st.exact = min(st.exact, st.first(st.pending[depth-1]))
+		st.until = st.exact
 	}
 	for n := len(st.pending); n > 0 && st.first(st.pending[n-1]) > st.until; n-- {
 		st.pending = st.pending[:n-1]

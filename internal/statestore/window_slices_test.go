@@ -14,7 +14,8 @@ import (
 func TestStacksOfSlicesKeepToTheirMemory(t *testing.T) {
 	const size, keys, steps = 400, 8, 1000
 	type result struct{ key, start int64 }
-	for _, cache := range []int64{1 << 20, 64 << 10, 16 << 10} {
+	for _, tt := range []struct{ cache, grace int64 }{{1 << 20, 0}, {1 << 20, 150}, {96 << 10, 0}, {96 << 10, 50}, {48 << 10, 150}, {16 << 10, 0}} {
+		cache := tt.cache
 		rnd, merges := testkit.Rand(t), 0
 		db, _ := Memory().Open("task")
 		base, _ := db.Base("s")
@@ -48,13 +49,13 @@ func TestStacksOfSlicesKeepToTheirMemory(t *testing.T) {
 					want[result{key, start}] += now
 				}
 			}
-			release(now - size + 1)
+			release(now - size + 1 - tt.grace)
 		}
 		release(size + steps)
 		if !maps.Equal(got, want) || len(s.c.stacks.byKey) > 0 || s.c.stacks.bytes != 0 {
 			t.Errorf("cache of %d: %d results, want %d, equal: %v; %d stacks are left", cache, len(got), len(want), maps.Equal(got, want), len(s.c.stacks.byKey))
 		}
-		if ample := cache == 1<<20; ample != (halvings == 0) || ample && merges > 8*len(want) {
+		if (cache == 1<<20) != (halvings == 0) || cache > 16<<10 && merges > 16*len(want) {
 			t.Errorf("cache of %d: %d halvings, %d merges for %d results", cache, halvings, merges, len(want))
 		}
 	}
