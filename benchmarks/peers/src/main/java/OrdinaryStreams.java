@@ -33,6 +33,7 @@ import org.apache.kafka.streams.kstream.SessionWindows;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.Windowed;
 import org.apache.kafka.streams.processor.PunctuationType;
+import org.apache.kafka.streams.processor.StateStore;
 import org.apache.kafka.streams.processor.api.Processor;
 import org.apache.kafka.streams.processor.api.ProcessorContext;
 import org.apache.kafka.streams.processor.api.Record;
@@ -102,6 +103,7 @@ public final class OrdinaryStreams {
     c.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
     c.put(StreamsConfig.STATE_DIR_CONFIG, args[2]);
     c.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
+    c.put(StreamsConfig.producerPrefix("transaction.timeout.ms"), 60_000); // a cold JVM can exceed the default of 10 s
     KafkaStreams streams = new KafkaStreams(topology(args[1], id, Duration.ofMillis(Long.parseLong(grace))), c);
     CountDownLatch running = new CountDownLatch(1);
     streams.setStateListener((now, before) -> {
@@ -125,11 +127,11 @@ public final class OrdinaryStreams {
       case "windows" -> summarize(out, in.groupByKey(Grouped.with(KEYS, orders))
           .windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofSeconds(10), grace))
           .emitStrategy(EmitStrategy.onWindowClose())
-          .aggregate(Totals::empty, Totals::add, Materialized.with(KEYS, json(Totals.class))));
+          .aggregate(Totals::empty, Totals::add, totalsStore()));
       case "sessions" -> summarize(out, in.groupByKey(Grouped.with(KEYS, orders))
           .windowedBy(SessionWindows.ofInactivityGapAndGrace(Duration.ofSeconds(1), grace))
           .emitStrategy(EmitStrategy.onWindowClose())
-          .aggregate(Totals::empty, Totals::add, Totals::merge, Materialized.with(KEYS, json(Totals.class))));
+          .aggregate(Totals::empty, Totals::add, Totals::merge, totalsStore()));
       case "join" -> in.join(b.table(id + "-customers", Consumed.with(KEYS, json(Customer.class))),
               (o, c) -> new Enriched(o.id(), o.customer(), o.product(), o.country(), o.status(), o.cents(), o.pieces(),
                   o.agent(), c.name(), c.tier()),
@@ -147,6 +149,14 @@ public final class OrdinaryStreams {
       default -> throw new IllegalArgumentException("there is no job " + job);
     }
     return b.build();
+  }
+
+  /**
+   * Returns the store of windows or sessions. With the default retention, a window expires as soon as it closes. Kafka
+   * Streams looks for closed windows only once a second, and would then miss them.
+   */
+  private static <S extends StateStore> Materialized<String, Totals, S> totalsStore() {
+    return Materialized.<String, Totals, S>with(KEYS, json(Totals.class)).withRetention(Duration.ofMinutes(1));
   }
 
   private static void summarize(String out, KTable<Windowed<String>, Totals> totals) {
