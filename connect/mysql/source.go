@@ -39,8 +39,8 @@ type Source struct {
 	ExcludeColumns   []string `connect:"column.exclude.list" doc:"Regular expressions for the columns to leave out."`
 
 	Snapshot     string        `connect:"snapshot.mode" default:"initial" oneof:"initial,when_needed,no_data,never" doc:"when_needed starts over if the binary log can't be continued. no_data and never leave out the rows that exist at the start."`
-	SchemaChange string        `connect:"schema.change.mode" oneof:"snapshot,ignore" doc:"Whether a table that was altered or renamed gets a new snapshot. The default is snapshot, and ignore with no_data."`
-	Cascades     string        `connect:"cascading.keys" default:"fail" oneof:"fail,ignore" doc:"Whether a foreign key whose changes the server does not log, such as ON DELETE CASCADE, stops the source."`
+	SchemaChange string        `connect:"schema.change.mode" oneof:"snapshot,ignore" doc:"Whether a table that was altered or renamed gets a new snapshot. The default is snapshot. If snapshot.mode is no_data or never, the default is ignore."`
+	Cascades     string        `connect:"cascading.keys" default:"fail" oneof:"fail,ignore" doc:"Whether the source stops if a table has a foreign key with an action such as ON DELETE CASCADE. The server does not log the rows that such an action changes."`
 	LockTimeout  time.Duration `connect:"snapshot.lock.timeout.ms" default:"10s" doc:"How long to wait for the lock of a table."`
 	Timeout      time.Duration `connect:"database.timeout.ms" alias:"connect.timeout.ms" default:"1m" doc:"How long to wait for a response from the server."`
 

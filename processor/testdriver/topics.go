@@ -37,12 +37,13 @@ type input struct {
 	at      int64 // the event time of its next record, during Run
 }
 
-// A pendingRecord is a written record that waits for the next call of drain, and bypasses the backlog of loaded
-// records. It gets its offset when it is processed.
+// A pendingRecord is a record that a test has piped in or a task has produced, and that waits for drain to process it.
+// It bypasses the backlog, which holds the records that [Driver.Load] has added for [Driver.Run]. It gets its offset
+// when it is processed.
 type pendingRecord struct {
 	*input
 	record  plan.Raw
-	instant plan.Instant // the event-time position of the record that caused it
+	instant plan.Instant // the event time that the driver had reached when it queued the record
 }
 
 func (d *Driver) log(topic string) *log {
@@ -163,9 +164,10 @@ func (d *Driver) send(to task.Destination, r plan.Raw) error {
 	return err
 }
 
-// drain processes the pending records, and the records derived from them, until none is left. The results of a piped
-// record are processed in the order in which they were written, as in the test driver of Kafka Streams. The results of
-// a loaded record are processed depth-first, as with ordered repartition topics.
+// drain processes the pending records, and the records that tasks produce from them, until none is left. The order
+// depends on how the test supplied its input. After [Driver.Pipe], records are processed in the order in which they
+// were produced, as in the test driver of Kafka Streams. After [Driver.Load], they are processed depth-first: all
+// results of one record come before the next record, as with ordered repartition topics.
 func (d *Driver) drain() error {
 	var earlier [][]pendingRecord // a stack of records that wait for the results of an earlier record
 	for len(d.pending) > 0 || len(earlier) > 0 {

@@ -42,9 +42,10 @@ func (d *draft) change(id meta.PartitionID, edit func(*meta.Partition)) {
 	}
 }
 
-// successor sets the partition epoch and the leader epoch of p, which is the next state after old. Removing a replica
-// bumps the leader epoch too: otherwise the replica could be added again and join the ISR with a log that it is about
-// to delete.
+// successor returns p, the partition's next state after old, with its partition epoch and leader epoch set. The leader
+// epoch increases when the leader changes, and also when a replica is removed. A removed replica deletes its log.
+// Without a new leader epoch, it could be added again before the deletion, and join the ISR on the strength of that
+// log.
 func successor(old *meta.Partition, p meta.Partition) meta.Partition {
 	p.Epoch = old.Epoch + 1
 	if p.Leader != old.Leader || len(without(old.Replicas, p.Replicas...)) > 0 {
@@ -109,8 +110,9 @@ func setISR(p *meta.Partition, members []int32) {
 // revive picks a member for an empty ISR. In order of preference:
 //
 //  1. a live replica in the ELR;
-//  2. if the ELR is empty, the longest log in the last known ELR, or among all replicas if the whole last known ELR
-//     shows signs of damage;
+//  2. if the ELR is empty, the replica with the longest log in the last known ELR, which lists the replicas that left
+//     the ELR through an unclean shutdown. If each of these replicas may have a truncated or damaged log, all replicas
+//     of the partition are candidates;
 //  3. if the topic allows unclean elections, the longest log of any live replica.
 func (d *draft) revive(p *meta.Partition, t *meta.Topic) {
 	living := only(p.Replicas, func(id int32) bool { return alive(d.m, id) })

@@ -51,8 +51,7 @@ type Config struct {
 
 var reloadBackoff = backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// A Machine drives the state machine (the [Core]) of one partition. The fields from termLog on belong to the goroutine
-// that executes the method run.
+// A Machine drives the state machine (the [Core]) of one partition.
 //
 //	        replay ended            append failed
 //	Loading ------------> Active ------------------> Loading
@@ -75,6 +74,7 @@ type Machine struct {
 	tasks    chan taskResult
 	worker   sync.WaitGroup // the replay, the append and the tasks in flight
 
+	// Only the goroutine that executes the method run may change the fields below.
 	termLog   Log  // nil if another broker leads
 	core      Core // nil while loading
 	lastToken Token
@@ -232,7 +232,8 @@ func (m *Machine) applyEffects(ctx context.Context, fx Effects) {
 	m.startAppend(ctx)
 }
 
-// answer sends a reply, or starts it if it is a task. The sender of the request may have stopped waiting: see [Call].
+// answer sends a reply to the caller that made the request, who may have stopped waiting: see [Call]. A core also uses
+// replies to ask for background work: if the reply's body is a [Task], answer starts the task and sends nothing.
 func (m *Machine) answer(ctx context.Context, r Reply) {
 	if task, ok := r.Body.(Task); ok {
 		m.startTask(ctx, task)
@@ -278,8 +279,8 @@ func (m *Machine) startAppend(ctx context.Context) {
 }
 
 // nextAppend chooses the steps whose records go into the next append. It removes them from m.steps and returns their
-// record count. The records of one step form a unit, such as the conversion of a group, and are split only if they
-// exceed MaxAppendBytes.
+// record count. The records of one step belong together: for example, they may switch a consumer group to another
+// rebalance protocol. They are split across appends only if they alone exceed MaxAppendBytes.
 func (m *Machine) nextAppend() int {
 	size := 0
 	fits := func(recs []Record) (n int) {

@@ -108,8 +108,10 @@ type rowCall[K, V, S, V2 any] struct {
 	in     processor.Record[K, V]
 	out    V2
 	draft  opt.V[S] // the function's copy of the row, which a failure discards
-	row    *row[S]  // points to own, or to the row of the key's first call
-	own    row[S]
+	// The calls of one key in a batch share one row. The first call keeps the row in its field own, and the field row
+	// of each call points there.
+	row *row[S]
+	own row[S]
 }
 
 type row[S any] struct {
@@ -137,7 +139,8 @@ func (c *rowCall[K, V, S, V2]) Run(ctx context.Context) (err error) {
 	if !r.value.OK {
 		r.timestamp = 0
 	}
-	// Treat a null as no row, as the store does, so that the end of a batch does not change what the next call sees.
+	// The store treats a null value as a deletion, so do the same here. The key's next call then sees no row, whether
+	// it shares this row in the same batch or loads the row from the store in a later batch.
 	if isNull := c.caller.isNull; !c.draft.OK || isNull != nil && isNull(c.draft.Value) {
 		c.draft = opt.V[S]{}
 	}

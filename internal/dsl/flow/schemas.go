@@ -11,8 +11,9 @@ import (
 
 // This file wraps the sources and sinks whose serdes use a schema registry, so that the others pay nothing per record.
 
-// readsSchemas sets up the stream of a source that may use a schema registry. Downstream operators inherit copies of
-// the serdes that belong to the application, so they never register a schema under the source topic's subjects.
+// readsSchemas sets up the stream of a source that may use a schema registry. It replaces the stream's serdes with
+// copies that are bound to the application's stores and internal topics. Downstream operators inherit these copies, so
+// they never register a schema under the source topic's subjects.
 func (s Stream) readsSchemas() Stream {
 	n, uses := s.Node, plan.GraphOf(s.T).Schemas
 	n.KeySchema, n.ValueSchema = s.Keys.Link(), s.Values.Link()
@@ -33,8 +34,9 @@ func readSchemaHeaders(n *plan.Node) {
 		in, err := build(env, outs)
 		j, decode, take := &schemaPrefixer{node: n}, in.Decode, in.Take
 		in.Decode = func(r *plan.Raw, before plan.PartitionTime) (int64, error) { return decode(j.prefix(r), before) }
-		// The source would copy only the headers of the prefixed record. Processors also see those of the fetched
-		// record, which must therefore stay valid if a downstream operator retains headers.
+		// The source receives j.raw, a copy of the fetched record, so it can protect only that copy's headers from
+		// reuse. Processors also see the headers of the fetched record itself. The memory of those headers may
+		// therefore be reused (BorrowsHeaders) only if no downstream operator retains headers.
 		in.BorrowsHeaders = in.BorrowsHeaders && n.HeadersBorrowed()
 		if take != nil {
 			in.Take = func(r *plan.Raw, partitionTime, streamTime *int64) (bool, error) {

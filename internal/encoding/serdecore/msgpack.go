@@ -19,7 +19,9 @@ func packed(t Type, key bool) (Untyped, error) {
 	if err != nil {
 		return Untyped{}, err
 	}
-	s := codec{append: p.append, decode: p.decode, keeps: p.shape.methods}.serde(t, p.name) // a method may keep the address of a field
+	// If the type contains a type with its own unmarshal method, that method may retain a pointer into the decoded
+	// value. The field keeps then tells the serde not to reuse the value's memory.
+	s := codec{append: p.append, decode: p.decode, keeps: p.shape.methods}.serde(t, p.name)
 	if key {
 		return s, nil
 	}

@@ -9,9 +9,10 @@ import (
 )
 
 // The cost of giving a member one more task of a sub-topology. Keeping a task that the member owns is free, and taking
-// one from another member has the full cost. Taking an unowned task whose home is this member (see claim) has half the
-// cost, so a task that was just released is not pulled back. A task whose state the member has copied costs slightly
-// less than the full cost, so a task that is being copied keeps its target.
+// one from another member has the full cost. A task without an owner costs half for its home, which is the member with
+// the most recent copy of its state, or else its last owner. This discount keeps a task that was just released from
+// being pulled back. A task costs slightly less than the full cost for any other member that has a copy of its state.
+// This discount keeps a task assigned to the member that is already copying its state.
 const (
 	moveCost     = 1 << 16
 	statefulCost = 16 * moveCost

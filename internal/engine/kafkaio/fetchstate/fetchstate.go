@@ -40,7 +40,7 @@ type cursor struct {
 	id           [16]byte // the topic id, from the metadata
 	pinned       bool     // a fetch has used id, so a different id means that the topic was recreated
 	leader       Leader
-	topicLeaders *TopicLeaders // the last metadata seen, even if leader was not taken from it
+	topicLeaders *TopicLeaders // the metadata last searched for the leader, even if it named no usable leader
 	leaderless   bool          // the leader has to be looked up
 	tries        int           // consecutive failures of lookups and requests
 
@@ -59,7 +59,7 @@ type Batch struct {
 	More      *batch.Unread      // further records, not yet decoded; may be nil
 	Buffer    *batch.FetchBuffer // the pooled memory of the keys and values
 	Next      int64              // the offset to fetch next; transaction markers and compaction leave gaps
-	Epoch     int32              // leader epoch of the batch before Next, which may be a marker
+	Epoch     int32              // leader epoch of the last record or transaction marker before offset Next
 	End       int64              // the partition's last stable offset at the time of the fetch
 	Bytes     int64              // approximate memory of Records and More
 }
