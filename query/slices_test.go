@@ -24,8 +24,13 @@ import (
 // startHopping counts clicks in windows of 20 s by a second. On close, they are kept in slices.
 func startHopping(t *testing.T, emit window.EmitMode, cfg millrace.Config) (*running, query.WindowRows[string, int64]) {
 	t.Helper()
+	return startHoppingBy(t, time.Second, emit, cfg)
+}
+
+func startHoppingBy(t *testing.T, advance time.Duration, emit window.EmitMode, cfg millrace.Config) (*running, query.WindowRows[string, int64]) {
+	t.Helper()
 	top := processor.NewTopology("hopping")
-	counts := kstream.From(top, clicks).GroupByKey().Windowed(window.Hopping(20*time.Second, time.Second)).Emit(emit).Count("counts", ktable.Retention(time.Hour))
+	counts := kstream.From(top, clicks).GroupByKey().Windowed(window.Hopping(20*time.Second, advance)).Emit(emit).Count("counts", ktable.Retention(time.Hour))
 	i := start(t, top, cfg)
 	return i, query.Windows(i.App, counts)
 }
@@ -71,7 +76,7 @@ func TestAWatchOfSlicesYieldsWindows(t *testing.T) {
 	}
 }
 
-func TestAStoreTakesSlicesAndThenRejectsAProgramWithout(t *testing.T) {
+func TestAStoreTakesSlicesAndThenRejectsAProgramThatWouldMisreadThem(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cfg := millrace.Config{Data: t.TempDir(), Partitions: 1}
@@ -84,14 +89,16 @@ func TestAStoreTakesSlicesAndThenRejectsAProgramWithout(t *testing.T) {
 		i.stop()
 	}
 	for _, cfg.Engine.OnStoreChange = range []processor.OnStoreChange{processor.RefuseStore, processor.RebuildStore} {
-		i, _ := startHopping(t, window.OnUpdate, cfg)
-		select {
-		case <-i.App.Done():
-		case <-ctx.Done():
+		for emit, advance := range map[window.EmitMode]time.Duration{window.OnUpdate: time.Second, window.OnClose: time.Second / 2} {
+			i, _ := startHoppingBy(t, advance, emit, cfg)
+			select {
+			case <-i.App.Done():
+			case <-ctx.Done():
+			}
+			if _, ok := errors.AsType[*processor.StoreChangedError](i.App.Err()); !ok {
+				t.Errorf("with %v, %v and an advance of %v, the application ends with %v", cfg.Engine.OnStoreChange, emit, advance, i.App.Err())
+			}
+			i.stop()
 		}
-		if _, ok := errors.AsType[*processor.StoreChangedError](i.App.Err()); !ok {
-			t.Errorf("with %v, the application ends with %v", cfg.Engine.OnStoreChange, i.App.Err())
-		}
-		i.stop()
 	}
 }

@@ -59,6 +59,9 @@ func (fc *formatChecker) checkHeader(id assign.TaskID, store string, have, want 
 func (fc *formatChecker) checkFormat(id assign.TaskID, store statestore.Core, was task.Form) error {
 	is := storeformat.Of(store.Kind(), store.Serdes())
 	later := was.Upgrades > task.FormOf(store).Upgrades
+	if fc.cfg.OnStoreChange == RebuildStore && storeformat.HasSlices(is) && was.Upgrades > 0 {
+		later = true // the rows may be slices with another advance, which would count for the wrong windows
+	}
 	if fc.cfg.OnStoreChange == RebuildStore && !later {
 		return nil
 	}
