@@ -34,7 +34,7 @@ const method = `Every side is exactly-once, on topics with 4 partitions. Every r
 
 - Millrace and the bundled broker have their default settings.
 - Flink SQL ` + rig.FlinkVersion + ` has its state on the heap, a parallelism of 2, and a checkpoint each second.
-- Kafka Streams ` + kafkanode.Version + ` has exactly_once_v2, keeps windows for a minute, and otherwise has its defaults. On a
+- Kafka Streams ` + kafkanode.Version + ` has exactly_once_v2, and window stores without a cache that keep a minute. On a
   backlog, it has a grace period of 12 s instead of 2 s, because it would drop records as late.
 - The loop by hand shows the least that a flow can cost. It fetches once a second, commits a transaction only if there
   are results, and has no repartition topic.

@@ -153,10 +153,12 @@ public final class OrdinaryStreams {
 
   /**
    * Returns the store of windows or sessions. With the default retention, a window expires as soon as it closes. Kafka
-   * Streams looks for closed windows only once a second, and would then miss them.
+   * Streams looks for closed windows only once a second, and would then miss them. With a cache, its first search for
+   * closed windows takes minutes, because it visits every cache segment since the Unix epoch.
    */
   private static <S extends StateStore> Materialized<String, Totals, S> totalsStore() {
-    return Materialized.<String, Totals, S>with(KEYS, json(Totals.class)).withRetention(Duration.ofMinutes(1));
+    return Materialized.<String, Totals, S>with(KEYS, json(Totals.class))
+        .withRetention(Duration.ofMinutes(1)).withCachingDisabled();
   }
 
   private static void summarize(String out, KTable<Windowed<String>, Totals> totals) {
