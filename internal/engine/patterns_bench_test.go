@@ -29,9 +29,6 @@ import (
 	"github.com/millrace/millrace/topic"
 )
 
-// The events and patterns are those of the program that measures Flink CEP (benchmarks/peers/flink),
-// which finds as many matches with the same sums.
-
 // A tick is an event.
 type tick struct {
 	id    int64
