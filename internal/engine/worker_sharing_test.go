@@ -199,7 +199,7 @@ func TestTheOnlyTasksOfTheirPipelinesStayAtHome(t *testing.T) {
 func TestOnlyTheDefaultNumberOfWorkersIsShared(t *testing.T) {
 	testkit.Repetitive(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
-	for workers, want := range map[int]int{0: 2, 4: 4} {
+	for workers, want := range map[int]int{0: 1, 4: 4} {
 		synctest.Test(t, func(t *testing.T) {
 			f := startTrickle(t, noSteps, func(cfg *engine.Config) { cfg.Workers, cfg.ShareWorkers = workers, false })
 			f.flow(5*time.Second, "")

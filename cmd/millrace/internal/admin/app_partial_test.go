@@ -26,7 +26,7 @@ func ranRides(t *testing.T) *cli.Flags {
 	top := processor.NewTopology("rides")
 	input := func(name string) *kstream.KStream[string, string] {
 		must(t, f, "topics create "+name)
-		produce(t, f, name, "a", "a", "a") // at 0 s, 1 s and 2 s
+		produce(t, f, name, "a", "b", "c") // at 0 s, 1 s and 2 s; equal keys could be combined into one record
 		return kstream.From(top, topic.Unkeyed[string](name)).SelectKey(func(_ topic.NoKey, v string) string { return v }).Repartition(name)
 	}
 	input("trips").GroupByKey().Windowed(window.Tumbling(time.Hour)).Emit(window.OnClose).Count("hourly")
