@@ -62,8 +62,8 @@ func (a *ReadAhead) Close() {
 	a.reads.Wait()
 }
 
-// A log with at most ShortLog offsets to read counts as short: reading it takes little longer than the network round
-// trips.
+// ShortLog is the most offsets to read for which a log counts as short. Reading such a log takes little longer than the
+// network round trips.
 const ShortLog = 10_000
 
 // maxEarlyReads is how many short logs a ReadAheadQueue starts to read before their turn.

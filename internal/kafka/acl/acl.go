@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	// Wildcard, as a host, stands for all hosts. As a literal resource name, it stands for all resources of a type.
+	// Wildcard stands for all hosts when used as a host, and for all resources of a type as a literal resource name.
 	Wildcard = "*"
 	// Everyone stands for all principals.
 	Everyone = "User:*"

@@ -265,7 +265,7 @@ func (c *Cluster) Fault(fn func(step string, p kafkaio.Partition) error) {
 	c.fault = fn
 }
 
-// Hold(true) makes the cluster withhold the acknowledgements of records, and Hold(false) releases them.
+// Hold makes the cluster withhold the acknowledgements of records, until Hold(false) releases them.
 func (c *Cluster) Hold(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
