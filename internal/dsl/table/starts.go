@@ -23,7 +23,6 @@ func (s *windowStarts) of(at int64) (first, last int64) {
 }
 
 func (s *windowStarts) find(at int64) {
-	size, advance := s.spec.SizeMs(), s.spec.AdvanceMs()
 	s.first, s.last = s.spec.Starts(at)
-	s.from, s.to = max(s.last, s.first+size-advance), min(s.last+advance, s.first+size)
+	s.from, s.to = s.spec.Slice(at)
 }
