@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,44 +17,45 @@ import (
 // A broker is a running broker.
 type broker struct {
 	*rig.Broker
-	// feedAlone is the broker's CPU time per record in µs, by a flow's rate, if the flow is produced and nobody reads it.
-	feedAlone map[int]float64
-	job       string // the job for which feedAlone was measured
+	// control is a second broker of the same kind. It gets each flow at the same time, and nobody reads from it. Its CPU
+	// time is the producer's share, measured while the machine has the same speed. It is nil if no flow is measured.
+	control *rig.Broker
 }
 
-// startBroker starts the named broker with its default settings, and warms it up.
-func (g *group) startBroker(ctx context.Context, name string) (*broker, error) {
-	started, err := rig.StartBroker(ctx, name, g.Dir, g.Bin, g.Against)
+// startBroker starts the named broker, and its control if that is needed.
+func (g *group) startBroker(ctx context.Context, name string) (b *broker, err error) {
+	b = &broker{}
+	if b.Broker, err = g.startWarm(ctx, name, g.Dir); err != nil || len(g.selection.flows) == 0 {
+		return b, err
+	}
+	dir, err := os.MkdirTemp(g.Dir, "control")
+	if err == nil {
+		b.control, err = g.startWarm(ctx, name, dir)
+	}
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, b.Stop())
 	}
-	if name == rig.Kafka {
-		if err := warmUp(ctx, started.Addr, time.Duration(min(1, g.Scale)*float64(20*time.Second))); err != nil {
-			return nil, errors.Join(err, started.Stop())
-		}
-	}
-	return &broker{Broker: started}, nil
+	return b, nil
 }
 
-// measureFeeds sets b.feedAlone, unless that was done for this job. Each job gets a new measurement, because Apache
-// Kafka becomes cheaper for minutes.
-func (g *group) measureFeeds(ctx context.Context, b *broker, name string, j job) (err error) {
-	if !j.flows || len(g.selection.flows) == 0 || b.job == j.name {
-		return nil
+// stop stops the broker and its control.
+func (b *broker) stop() error {
+	if b.control == nil {
+		return b.Stop()
 	}
-	f, err := newFeed(ctx, b.Addr, "alone."+j.name)
-	if err != nil {
-		return err
+	return errors.Join(b.Stop(), b.control.Stop())
+}
+
+// startWarm starts the named broker with its default settings, and warms it up.
+func (g *group) startWarm(ctx context.Context, name, dir string) (*rig.Broker, error) {
+	b, err := rig.StartBroker(ctx, name, dir, g.Bin, g.Against)
+	if err != nil || name != rig.Kafka {
+		return b, err
 	}
-	defer func() { err = errors.Join(err, f.close(ctx)) }()
-	b.job, b.feedAlone = j.name, map[int]float64{}
-	for _, fl := range g.selection.flows {
-		if b.feedAlone[fl.rate], err = b.measureFeed(ctx, f, fl.rate, g.start); err != nil {
-			return err
-		}
-		g.Logf("%s, %s, %s: the producer alone costs %s µs per record", j.name, name, fl.load, rig.Figure(b.feedAlone[fl.rate]))
+	if err := warmUp(ctx, b.Addr, time.Duration(min(1, g.Scale)*float64(20*time.Second))); err != nil {
+		return nil, errors.Join(err, b.Stop())
 	}
-	return nil
+	return b, nil
 }
 
 // warmUp commits small transactions as fast as it can, so that the JVM compiles the code that all sides use. Otherwise
@@ -87,19 +89,20 @@ func warmUp(ctx context.Context, addr string, length time.Duration) (err error) 
 	return nil
 }
 
-// measureFeed returns the broker's CPU time per record in µs for a flow that nobody reads.
-func (b *broker) measureFeed(ctx context.Context, f *feed, rate int, start time.Time) (float64, error) {
-	const seconds = 4
-	p := phase{from: start.UnixMilli(), settle: 500}
-	p.to = p.from + p.settle + seconds*1000
-	p.records = int(p.to-p.from) * rate / 1000
+// producerShare sends a flow to the control, and returns the CPU time that the control takes for the measured part.
+func (b *broker) producerShare(ctx context.Context, id string, p phase, events []event) (_ time.Duration, err error) {
+	f, err := newFeed(ctx, b.control.Addr, fmt.Sprintf("%s.%d", id, p.from))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, f.close(ctx)) }()
 	var before rig.Usage
-	if _, err := f.flow(ctx, p, generate([]phase{p}, 10_000), func() (err error) {
-		before, err = rig.Used(b.PID)
+	if _, err := f.flow(ctx, p, events, func() (err error) {
+		before, err = rig.Used(b.control.PID)
 		return err
 	}); err != nil {
 		return 0, err
 	}
-	after, err := rig.Used(b.PID)
-	return rig.PerRecord(after.CPU-before.CPU, seconds*rate), err
+	after, err := rig.Used(b.control.PID)
+	return after.CPU - before.CPU, err
 }

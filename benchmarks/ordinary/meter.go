@@ -17,6 +17,7 @@ type row struct {
 	records, results int
 	// CPU time per record in µs. The broker's excludes the producer of the input.
 	engine, broker float64
+	producer       float64 // the broker's time for the producer of a flow
 	compilers      float64 // the engine's JIT compilers, which are not part of its time
 	// Peak resident bytes.
 	enginePeak, brokerPeak int64
@@ -29,7 +30,7 @@ func (x row) total() float64 { return x.engine + x.broker }
 func (x row) figures() string {
 	s := fmt.Sprintf("%s µs per record (%s + broker %s), %d MiB", rig.Figure(x.total()), rig.Figure(x.engine), rig.Figure(x.broker), x.enginePeak>>20)
 	if x.p99 != 0 {
-		s += fmt.Sprintf(", p50 %d ms, p99 %d ms", x.p50.Milliseconds(), x.p99.Milliseconds())
+		s += fmt.Sprintf(", producer %s µs, p50 %d ms, p99 %d ms", rig.Figure(x.producer), x.p50.Milliseconds(), x.p99.Milliseconds())
 	}
 	return s
 }

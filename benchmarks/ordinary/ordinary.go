@@ -67,7 +67,7 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	}
 	defer func() {
 		for _, b := range g.brokers {
-			err = errors.Join(err, b.Stop())
+			err = errors.Join(err, b.stop())
 		}
 	}()
 	r := &Report{jobs: g.jobs}
@@ -78,7 +78,7 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 			if len(runs) == 0 || slices.Contains(j.without, s.Engine) {
 				continue
 			}
-			if err := errors.Join(ctx.Err(), g.prepare(ctx, j, s)); err != nil {
+			if err := errors.Join(ctx.Err(), g.prepare(ctx, s)); err != nil {
 				return r.orNil(), errors.Join(failed, err)
 			}
 			t := &trial{group: g, job: j, side: s, broker: g.brokers[s.Broker], data: filepath.Join(g.Dir, j.name+"-"+s.Name)}
@@ -129,8 +129,8 @@ func selectJobs(names []string, scale float64) (selected []job, s selection, err
 	return selected, s, nil
 }
 
-// prepare compiles a side's program and gets its broker ready for a job, unless an earlier side has done so.
-func (g *group) prepare(ctx context.Context, j job, s rig.Side) error {
+// prepare compiles a side's program and starts its broker, unless an earlier side has done so.
+func (g *group) prepare(ctx context.Context, s rig.Side) error {
 	if g.java[s.Engine] == nil {
 		if err := g.compile(ctx, s.Engine); err != nil {
 			return err
@@ -143,7 +143,7 @@ func (g *group) prepare(ctx context.Context, j job, s rig.Side) error {
 		}
 		g.brokers[s.Broker] = b
 	}
-	return g.measureFeeds(ctx, g.brokers[s.Broker], s.Broker, j)
+	return nil
 }
 
 // input returns the events of a run and their expected results.

@@ -163,7 +163,7 @@ func plan(j job, engine string, s selection, start time.Time) []run {
 	if engine == rig.Streams {
 		s.scale = max(0.1, s.scale) // in a thinner backlog, one fetch spans more event time than longGrace
 		first.grace, second.grace, live = longGrace, defaultGrace, &second
-		second.phases = []phase{{from: at, to: at + settling, records: settling, rate: 1000}} // a backlog would be out of order
+		second.phases = []phase{{from: at, to: at + settling, records: settling, rate: 1000, settle: settling / 2}} // a backlog would be out of order
 	}
 	if j.flows {
 		for _, f := range s.flows {

@@ -57,8 +57,8 @@ func (r *Report) Markdown() string {
 	b.WriteString(method)
 	for _, j := range r.jobs {
 		fmt.Fprintf(&b, "\n## %s (`%s`)\n\n", j.title, j.name)
-		b.WriteString("| Load | Side | CPU time | Engine | Broker | JIT, not counted | Ratio to Flink | Ratio to Kafka Streams " +
-			"| Engine MiB | Broker MiB | p50 ms | p99 ms | Targets |\n|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|\n")
+		b.WriteString("| Load | Side | CPU time | Engine | Broker | JIT, not counted | Producer, not counted | Ratio to Flink " +
+			"| Ratio to Kafka Streams | Engine MiB | Broker MiB | p50 ms | p99 ms | Targets |\n|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|\n")
 		for _, load := range loads {
 			for _, x := range r.of(j, load) {
 				r.writeRow(&b, x)
@@ -80,9 +80,9 @@ func (r *Report) of(j job, load string) (rows []row) {
 }
 
 func (r *Report) writeRow(b *strings.Builder, x row) {
-	load, p50, p99 := x.load, fmt.Sprint(x.p50.Milliseconds()), fmt.Sprint(x.p99.Milliseconds())
+	load, producer, p50, p99 := x.load, rig.Figure(x.producer), fmt.Sprint(x.p50.Milliseconds()), fmt.Sprint(x.p99.Milliseconds())
 	if load == loadBacklog || load == loadDense {
-		load, p50, p99 = fmt.Sprintf("%s of %d", load, x.records), "", ""
+		load, producer, p50, p99 = fmt.Sprintf("%s of %d", load, x.records), "", "", ""
 	}
 	var notes []string
 	if x.p99 > behind {
@@ -94,9 +94,9 @@ func (r *Report) writeRow(b *strings.Builder, x row) {
 	for _, v := range r.verdicts(x) {
 		notes = append(notes, v.String())
 	}
-	fmt.Fprintf(b, "| %s | %s | **%s** | %s | %s | %s | %s | %s | %d | %d | %s | %s | %s |\n", load, x.side,
-		rig.Figure(x.total()), rig.Figure(x.engine), rig.Figure(x.broker), rig.Figure(x.compilers), r.ratio(x, rig.Flink), r.ratio(x, rig.Streams),
-		x.enginePeak>>20, x.brokerPeak>>20, p50, p99, strings.Join(notes, "; "))
+	fmt.Fprintf(b, "| %s | %s | **%s** | %s | %s | %s | %s | %s | %s | %d | %d | %s | %s | %s |\n", load, x.side,
+		rig.Figure(x.total()), rig.Figure(x.engine), rig.Figure(x.broker), rig.Figure(x.compilers), producer,
+		r.ratio(x, rig.Flink), r.ratio(x, rig.Streams), x.enginePeak>>20, x.brokerPeak>>20, p50, p99, strings.Join(notes, "; "))
 }
 
 func (v verdict) String() string { return v.target + ": " + rig.Verdict(v.met) }

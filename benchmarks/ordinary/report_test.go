@@ -63,10 +63,10 @@ func TestTheCostOfRecordsIsSeparatedFromTheCostOfResults(t *testing.T) {
 
 func TestReportAndChartShowTheRatioToFlink(t *testing.T) {
 	r := &Report{jobs: catalog(), rows: []row{
-		{job: "join", load: flows[1].load, side: side("millrace"), engine: 20, broker: 5, p99: time.Minute},
+		{job: "join", load: flows[1].load, side: side("millrace"), engine: 20, broker: 5, producer: 90, p99: time.Minute},
 		{job: "join", load: flows[1].load, side: side("flink"), engine: 100},
 	}}
-	if text := r.Markdown(); !strings.Contains(text, "| **25.0** | 20.0 | 5.00 | 0.00 | 0.25 |  |") || strings.Count(text, "fell behind") != 1 {
+	if text := r.Markdown(); !strings.Contains(text, "| **25.0** | 20.0 | 5.00 | 0.00 | 90.0 | 0.25 |  |") || strings.Count(text, "fell behind") != 1 {
 		t.Errorf("want the ratio 0.25, and one side that fell behind, have\n%s", text)
 	}
 	if chart := r.Chart(); xml.Unmarshal([]byte(chart), new(struct{})) != nil || !strings.Contains(chart, "25.0 µs (0.25 × Flink)") {

@@ -123,27 +123,38 @@ func (t *trial) phase(ctx context.Context, p phase, events []event) (row, error)
 	}
 	want := t.checker.want
 	x := row{job: t.job.name, load: p.load, side: t.side, records: p.records, results: want.dueBefore(p.to) - want.dueBefore(p.from+p.settle)}
+	measure := t.flow
 	if p.rate == 0 {
-		err := t.backlog(ctx, p, events, m, &x)
-		return x, err
+		measure = t.backlog
 	}
+	err := measure(ctx, p, events, m, &x)
+	return x, err
+}
+
+// flow measures a flow from the end of its settling to its last record.
+func (t *trial) flow(ctx context.Context, p phase, events []event, m *meter, x *row) (err error) {
 	x.records -= int(p.settle) * p.rate / 1000
-	if p.settle == 0 {
-		if err := m.start(); err != nil {
-			return row{}, err
-		}
-	}
+	var (
+		control sync.WaitGroup
+		share   time.Duration
+		failed  error
+	)
+	control.Go(func() { share, failed = t.broker.producerShare(ctx, t.feed.id, p, events) })
+	defer func() {
+		control.Wait()
+		x.producer, err = rig.PerRecord(share, x.records), errors.Join(err, failed)
+		x.broker -= x.producer
+	}()
 	sends, err := t.feed.flow(ctx, p, events, m.start)
 	if err != nil {
-		return row{}, err
+		return err
 	}
-	if err := errors.Join(m.stop(&x), t.feed.tick(ctx, p.to), t.await(ctx, p, nil)); err != nil {
-		return row{}, err
+	if err := errors.Join(m.stop(x), t.feed.tick(ctx, p.to), t.await(ctx, p, nil)); err != nil {
+		return err
 	}
-	x.broker -= t.broker.feedAlone[p.rate]
 	latencies := t.checker.latencies(p.from+p.settle, p.to-margin, sends)
 	x.p50, x.p99 = rig.Percentile(latencies, 50), rig.Percentile(latencies, 99)
-	return x, nil
+	return nil
 }
 
 // backlog measures from the commit of a backlog to its last result.
