@@ -65,7 +65,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.Var((*count)(&e.Workers), "workers", "`number` of goroutines that run tasks (default one per CPU, fewer under a light load)")
 	f.Var((*size)(&e.MemoryLimit), "memory-limit", "`size` of the memory for state and buffered records, such as 2G (default 512M)")
 	f.Var((*guaranteeFlag)(&e.Guarantee), "guarantee", "processing guarantee: `exactly-once` or at-least-once (default exactly-once)")
-	f.Var((*span)(&e.CommitInterval), "commit-interval", "`time` between commits (default 200ms, or 1s while only state changes; with at-least-once 30s, or 1s on the bundled broker)")
+	f.Var((*span)(&e.CommitInterval), "commit-interval", "`time` between commits (default 200ms, or 1s on a backlog or while only state changes; with at-least-once 30s, or 1s on the bundled broker)")
 	f.Var((*span)(&e.MaxTaskIdle), "max-task-idle", "`time` to wait for an empty input, in order to process several inputs in timestamp order (default 0s)")
 	f.Var((*span)(&e.SourceIdleness), "source-idleness", "`time` without new records after which the wall clock advances event time and closes windows (default never)")
 	f.Var((*span)(&e.MaxAhead), "max-ahead", "reject records whose timestamp is more than this `time` ahead of the wall clock (default no limit)")

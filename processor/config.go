@@ -28,7 +28,8 @@ type Config struct {
 	Guarantee Guarantee
 	// CommitInterval is the time between commits (commit.interval.ms). It bounds the work that is repeated after a
 	// crash, and how long cached updates wait. Queries that wait for a commit can cause an earlier one. Default:
-	// 200 ms, sooner after a quiet period, and 1 s while nobody can see the effect; 30 s with [AtLeastOnce].
+	// 200 ms, sooner after a quiet period, and 1 s on a backlog or while nobody can see the effect; 30 s with
+	// [AtLeastOnce].
 	CommitInterval time.Duration
 	// Workers is the number of goroutines that run tasks (num.stream.threads). Default: GOMAXPROCS; under a light
 	// load, tasks that are connected by repartition topics then share one worker, which saves transactions.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,11 +49,12 @@ type App struct {
 	globals  globalTables
 
 	// Processing.
-	fetcher fetcher
-	workers workerPool
-	txns    transactions
-	memory  *memory
-	keys    keyChecks
+	sideEffects bool // an operator acts on the outside world
+	fetcher     fetcher
+	workers     workerPool
+	txns        transactions
+	memory      *memory
+	keys        keyChecks
 
 	// Topics and schemas.
 	setup      topicSetup
@@ -147,6 +149,7 @@ func newApp(p *plan.Plan, cfg Config) *App {
 	a.offsets = startOffsets{env: e, mu: &a.mu, known: map[kafkaio.Partition]startOffset{}, changed: make(chan struct{})}
 	a.formats = formatChecker{env: e}
 	a.globals = globalTables{app: a}
+	a.sideEffects = slices.ContainsFunc(p.Subs, (*plan.Sub).HasSideEffects)
 	a.fetcher = fetcher{app: a, backpressure: newBackpressure()}
 	a.workers = workerPool{app: a, sharing: sharing{allowed: mayShare(p, &cfg)}}
 	a.workers.sharing.pipeline, a.workers.sharing.pipelines = findPipelines(p)

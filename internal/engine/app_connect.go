@@ -58,7 +58,7 @@ func (a *App) join() error {
 		Assigned: a.tasks.assigned, Revoked: a.tasks.revoked, Lost: a.tasks.lost, Failed: a.fail,
 		Silent: func() { a.stats.silences.Add(1) },
 		Begin:  a.offsets.beginAt, Gone: a.offsets.outOfRange,
-		FetchPeriod: a.cfg.fetchPeriod(a.plan),
+		FetchPeriod: a.fetchPeriod(),
 		Rested:      func() { a.stats.fetchRests.Add(1) },
 		Balancing:   a.balancing(reads.Subs),
 		FetchMemory: a.cfg.MemoryLimit / 16, PartitionMemory: a.memory.partitionMemory(),

@@ -15,6 +15,8 @@ import (
 //   - a task has written a record for a consumer, or has an operator with side effects or with cached updates,
 //   - a result downstream of a repartition topic waits for a task's commit, or
 //   - the instance has served a query recently.
+//
+// The results of a backlog are late anyway, so a worker with more records to process counts only side effects and queries.
 
 // The commit policy under exactly-once, if Config.CommitInterval is not set.
 var defaultCommitPolicy = commitpacing.Policy{Interval: 200 * time.Millisecond, UnseenInterval: time.Second, Burst: 4}
@@ -34,16 +36,17 @@ func (c *Config) commitPolicy() commitpacing.Policy {
 
 // fetchPeriod returns the time between two fetches in a steady flow, or 0 to follow the linger. Under exactly-once
 // nobody sees a result before its commit, so records may as well wait at the broker, unless they have side effects.
-func (c *Config) fetchPeriod(p *plan.Plan) time.Duration {
-	if c.Guarantee != ExactlyOnce || slices.ContainsFunc(p.Subs, (*plan.Sub).HasSideEffects) {
+func (a *App) fetchPeriod() time.Duration {
+	if a.cfg.Guarantee != ExactlyOnce || a.sideEffects {
 		return 0
 	}
-	return min(c.CommitInterval/2, maxFetchPeriod)
+	return min(a.cfg.CommitInterval/2, maxFetchPeriod)
 }
 
 // commitDue returns when the worker's next commit is due. idle reports that the worker has nothing else to do.
 func (w *worker) commitDue(now time.Time, idle bool) time.Time {
-	work := commitpacing.Work{Visible: w.visible || w.app.parts.queried() || w.isWatched(now), Requested: len(w.demands) > 0}
+	awaited := w.visible && (idle || w.app.sideEffects)
+	work := commitpacing.Work{Visible: awaited || w.app.parts.queried() || w.isWatched(now), Requested: len(w.demands) > 0}
 	switch {
 	case !idle:
 	case !slices.ContainsFunc(w.active, func(t *assignedTask) bool { return t.touched }):

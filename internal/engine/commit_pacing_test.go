@@ -133,3 +133,47 @@ func TestASteadyFlowCommitsAsOftenAsSomebodyCanSee(t *testing.T) {
 		})
 	}
 }
+
+func TestABacklogCommitsOncePerSecondUnlessItHasSideEffects(t *testing.T) {
+	const records, seconds = 2000, 10
+	slow := func(in texts) texts {
+		return in.MapValues(func(v string) string {
+			time.Sleep(seconds * time.Second / records) // on the bubble's clock
+			return v
+		})
+	}
+	withForeach := func(in texts) texts {
+		in.Foreach(func(processor.Record[string, string]) {})
+		return slow(in)
+	}
+	for name, tt := range map[string]struct {
+		operators   func(texts) texts
+		least, most int64
+	}{
+		"results":      {slow, seconds - 1, seconds + 2},
+		"side effects": {withForeach, 4 * seconds, 5*seconds + 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := bundled(t, broker.Config{Logger: slog.New(slog.DiscardHandler)})
+				b.create(t, 1, "in", "out")
+				cl := b.client(t, kgo.DefaultProduceTopic("in"), kgo.ConsumeTopics("out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+				for range records {
+					cl.Produce(t.Context(), kgo.KeyStringRecord("key", "value"), nil)
+				}
+				if err := cl.Flush(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				a := (&process{b: b}).start(t, defined(t, func(top *processor.Topology) {
+					tt.operators(kstream.From(top, topic.Of[string, string]("in"))).To(topic.Of[string, string]("out"))
+				}), func(cfg *engine.Config) { cfg.Guarantee, cfg.CommitInterval = engine.ExactlyOnce, 0 })
+				for results := 0; results < records; {
+					results += cl.PollFetches(t.Context()).NumRecords()
+				}
+				if got := a.Progress().Commits; got < tt.least || got > tt.most {
+					t.Errorf("a backlog of %d s took %d commits, want %d to %d", seconds, got, tt.least, tt.most)
+				}
+			})
+		})
+	}
+}
