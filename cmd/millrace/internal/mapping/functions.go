@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"cel.dev/cel-go/common/operators"
@@ -32,11 +33,14 @@ func (d digits) text(v ref.Val) string {
 	return strconv.FormatFloat(float64(f), 'f', -1, 64)
 }
 
-// decimal matches the numbers that are short enough to convert to a big.Rat quickly.
-var decimal = regexp.MustCompile(`^[-+]?(\d{1,1000}(\.\d{0,1000})?|\.\d{1,1000})([eE][-+]?\d{1,3})?$`)
+// decimal matches the numbers that are short enough to convert to a big.Rat quickly. It is compiled on first use,
+// because that takes a fifth of a short command's time.
+var decimal = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[-+]?(\d{1,1000}(\.\d{0,1000})?|\.\d{1,1000})([eE][-+]?\d{1,3})?$`)
+})
 
 func exact(text string) (*big.Rat, bool) {
-	if !decimal.MatchString(text) {
+	if !decimal().MatchString(text) {
 		return nil, false
 	}
 	return new(big.Rat).SetString(text)
