@@ -124,13 +124,19 @@ func consume(ctx context.Context, f *cli.Flags, topics []string, c *consumeFlags
 		return err
 	}
 	track := trackAll(spans)
+	polling, stopPolling := context.WithCancel(ctx)
+	defer stopPolling()
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond)}
 	if c.committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	if c.group != "" {
 		track = newTracker(spans)
-		opts = append(opts, track.groupOptions(c.group, spans)...)
+		opts = append(opts, track.groupOptions(c.group, spans, func() {
+			if c.exit { // no record would end the poll
+				stopPolling()
+			}
+		})...)
 		opts = append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(c.start.reset()),
 			kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())
 	} else {
@@ -151,7 +157,7 @@ func consume(ctx context.Context, f *cli.Flags, topics []string, c *consumeFlags
 	if c.schemas == nil && c.value == nil && !f.JSON {
 		p.hints = errs
 	}
-	err = p.run(ctx)
+	err = p.run(ctx, polling)
 	p.progress.Clear()
 	if c.group != "" {
 		err = errors.Join(err, p.commit(ctx, f.Timeout))
@@ -183,19 +189,14 @@ type printer struct {
 	line    []byte
 }
 
-// pollFor is how long a poll waits before the printer checks whether it is done. Without a limit, a poll would never
-// return if the group has assigned this consumer no partitions.
-const pollFor = 500 * time.Millisecond
-
-// run prints until it is done. Without --exit or --count, an interrupt is the normal way to stop, and not an error.
-func (p *printer) run(ctx context.Context) error {
-	for ctx.Err() == nil {
+// run prints until it is done, or until polling ends. Without --exit or --count, an interrupt is the normal way to
+// stop, and not an error.
+func (p *printer) run(ctx, polling context.Context) error {
+	for polling.Err() == nil {
 		if p.c.exit && p.track.done() {
 			return nil
 		}
-		polling, cancel := context.WithTimeout(ctx, pollFor)
 		fetches := p.cl.PollFetches(polling)
-		cancel()
 		done, err := p.all(fetches)
 		if p.c.group != "" {
 			p.cl.AllowRebalance()
