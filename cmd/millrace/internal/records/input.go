@@ -106,49 +106,34 @@ func (in *input) checkFile(ctx context.Context, r io.Reader) error {
 	return fmt.Errorf("nothing was sent: %w", err)
 }
 
-// A reader turns lines into records. A separate goroutine reads the lines, one line ahead, because a blocked read from
-// a terminal can't be interrupted. The goroutine ends when the reader is closed or the input ends. If it is blocked in
-// a read, it may last until the process exits.
+// A reader turns lines into records. A separate goroutine copies the input into a pipe, because a blocked read from a
+// terminal can't be interrupted. The goroutine ends when the reader is closed or the input ends. If it is blocked in a
+// read, it may last until the process exits.
 type reader struct {
-	in   *input
-	read chan line // unbuffered: one line ahead
-	over chan struct{}
-	n    int
-}
-
-type line struct {
-	text []byte
-	err  error
+	in    *input
+	pipe  *io.PipeReader
+	lines *bufio.Scanner
+	n     int
 }
 
 // open begins to read. The caller closes the reader.
 func (in *input) open(r io.Reader) *reader {
+	pipe, w := io.Pipe()
+	go func() {
+		_, err := io.Copy(w, r)
+		w.CloseWithError(err)
+	}()
+	rd := &reader{in: in, pipe: pipe, lines: bufio.NewScanner(pipe)}
 	if !in.binary {
-		r = cli.Text(r)
+		rd.lines = bufio.NewScanner(cli.Text(pipe))
+		rd.lines.Split(new(textLines).split)
 	}
-	rd := &reader{in: in, read: make(chan line), over: make(chan struct{})}
-	go rd.run(r)
+	rd.lines.Buffer(make([]byte, 0, 64<<10), maxLine)
 	return rd
 }
 
-func (rd *reader) close() { close(rd.over) }
-
-func (rd *reader) run(r io.Reader) {
-	defer close(rd.read)
-	s := bufio.NewScanner(r)
-	s.Buffer(make([]byte, 0, 64<<10), maxLine)
-	if !rd.in.binary {
-		s.Split(new(textLines).split)
-	}
-	for s.Scan() {
-		if !rd.give(line{text: bytes.Clone(s.Bytes())}) {
-			return
-		}
-	}
-	if err := s.Err(); err != nil {
-		rd.give(line{err: err})
-	}
-}
+// close interrupts the method next. It is safe for concurrent use.
+func (rd *reader) close() { _ = rd.pipe.Close() } // closing a pipe never fails
 
 // textLines splits text into lines like [bufio.ScanLines]. In a text without any line feed, carriage returns end the
 // lines, as on classic Mac OS.
@@ -169,15 +154,6 @@ func (t *textLines) split(data []byte, atEOF bool) (advance int, line []byte, er
 	return len(data), data, nil
 }
 
-func (rd *reader) give(l line) bool {
-	select {
-	case rd.read <- l:
-		return true
-	case <-rd.over:
-		return false
-	}
-}
-
 // skips reports whether a line is ignored. Only blank lines are, and only if they can't be records: in JSON input, or
 // if they lack a required key separator.
 func (in *input) skips(line []byte) bool {
@@ -187,48 +163,41 @@ func (in *input) skips(line []byte) bool {
 	return in.kind == "json" || len(in.separator) > 0 && !bytes.Contains(line, in.separator)
 }
 
-// next returns the next record, and io.EOF at the end.
+// next returns the next record, and io.EOF at the end. While it waits for input, it notices the end of ctx only if the
+// reader is closed too.
 func (rd *reader) next(ctx context.Context) (*kgo.Record, error) {
 	for {
-		select {
-		case l, ok := <-rd.read:
-			if !ok {
-				return nil, io.EOF
-			}
-			rd.n++
-			if l.err != nil {
-				return nil, fmt.Errorf("read line %d: %w", rd.n, l.err)
-			}
-			if rd.in.skips(l.text) {
-				continue
-			}
-			rec, err := rd.in.record(l.text)
-			if err != nil {
-				return nil, fmt.Errorf("line %d: %w", rd.n, err)
-			}
-			return rec, nil
-		case <-ctx.Done():
+		more := rd.lines.Scan()
+		rd.n++
+		switch err := rd.lines.Err(); {
+		case ctx.Err() != nil:
 			return nil, ctx.Err()
+		case err != nil: // the scanner may hold a part of the line
+			return nil, fmt.Errorf("read line %d: %w", rd.n, err)
+		case !more:
+			return nil, io.EOF
+		case rd.in.skips(rd.lines.Bytes()):
+			continue
 		}
+		r, err := rd.in.record(rd.lines.Bytes())
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", rd.n, err)
+		}
+		return r, nil
 	}
 }
 
 var errNoSeparator = errors.New("the line has no key separator")
 
-// record builds a record from line. The record keeps a reference to line.
+// record builds a record from line. The record keeps no reference to line.
 func (in *input) record(line []byte) (*kgo.Record, error) {
-	r := &kgo.Record{Value: line}
+	parse := in.parseLine
 	if in.kind == "json" {
-		var err error
-		if r, err = parseJSON(line); err != nil {
-			return nil, err
-		}
-	} else if len(in.separator) > 0 {
-		key, value, ok := bytes.Cut(line, in.separator)
-		if !ok {
-			return nil, fmt.Errorf("%w: %q", errNoSeparator, in.separator)
-		}
-		r.Key, r.Value = in.orNull(key), value
+		parse = parseJSON
+	}
+	r, err := parse(line)
+	if err != nil {
+		return nil, err
 	}
 	r.Value = in.orNull(r.Value)
 	if err := in.encode(r); err != nil {
@@ -239,6 +208,19 @@ func (in *input) record(line []byte) (*kgo.Record, error) {
 		r.Partition = in.partition
 	}
 	return r, nil
+}
+
+// parseLine parses a line that is a value, or a key and a value.
+func (in *input) parseLine(line []byte) (*kgo.Record, error) {
+	line = bytes.Clone(line)
+	if len(in.separator) == 0 {
+		return &kgo.Record{Value: line}, nil
+	}
+	key, value, ok := bytes.Cut(line, in.separator)
+	if !ok {
+		return nil, fmt.Errorf("%w: %q", errNoSeparator, in.separator)
+	}
+	return &kgo.Record{Key: in.orNull(key), Value: value}, nil
 }
 
 // encode encodes a record's key and value with their schemas. It removes any header that names an earlier schema.

@@ -3,10 +3,12 @@
 package records
 
 import (
-	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,36 +71,56 @@ func appendJSON(dst []byte, r *kgo.Record) []byte {
 // jsonInput is one line of the JSON input of "produce", with the same fields as a jsonRecord. A key or value that is
 // not a string, such as an object, is taken as its JSON text.
 type jsonInput struct {
-	Topic       any             `json:"topic"`
-	Partition   *int32          `json:"partition"`
-	Offset      any             `json:"offset"`
-	Timestamp   *int64          `json:"timestamp"` // ms
-	Key         json.RawMessage `json:"key"`
-	KeyBase64   []byte          `json:"key_base64"`
-	Value       json.RawMessage `json:"value"`
-	ValueBase64 []byte          `json:"value_base64"`
+	Topic       jsontext.Value `json:"topic"`
+	Partition   *int32         `json:"partition"`
+	Offset      jsontext.Value `json:"offset"`
+	Timestamp   *int64         `json:"timestamp"` // ms
+	Key         jsontext.Value `json:"key"`
+	KeyBase64   []byte         `json:"key_base64"`
+	Value       jsontext.Value `json:"value"`
+	ValueBase64 []byte         `json:"value_base64"`
 	Headers     []struct {
-		Name        string          `json:"name"`
-		Value       json.RawMessage `json:"value"`
-		ValueBase64 []byte          `json:"value_base64"`
+		Name        string         `json:"name"`
+		Value       jsontext.Value `json:"value"`
+		ValueBase64 []byte         `json:"value_base64"`
 	} `json:"headers"`
+
+	Unknown map[string]jsontext.Value `json:",embed"`
 }
 
 // inputFields are the names of jsonInput's fields.
-var inputFields = []string{"key", "value", "headers", "partition", "timestamp", "key_base64", "value_base64", "topic", "offset"}
+const inputFields = "key, value, headers, partition, timestamp, key_base64, value_base64, topic, offset"
+
+// inputOptions accept what package encoding/json accepts, but without its separate pass that validates the text. They
+// reject unknown fields in headers.
+var inputOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false), jsonv2.RejectUnknownMembers(true))
+
+// decode reads a line. It rejects a JSON object that is not a record, so that it is not sent with a null key and value.
+func (j *jsonInput) decode(line []byte) error {
+	if !utf8.Valid(line) {
+		return errors.New("it is not in UTF-8")
+	}
+	err := jsonv2.Unmarshal(line, j, inputOptions)
+	if _, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return fmt.Errorf("%w: each line must be one JSON object (jq -c prints that format)", err)
+	}
+	switch {
+	case len(j.Unknown) > 0:
+		names := slices.Sorted(maps.Keys(j.Unknown))
+		for i, name := range names {
+			names[i] = strconv.Quote(name)
+		}
+		return fmt.Errorf("unknown fields %s: the fields are %s; --input lines takes a line as the value", strings.Join(names, ", "), inputFields)
+	case err == nil && j.Key == nil && j.Value == nil && j.KeyBase64 == nil && j.ValueBase64 == nil && j.Headers == nil:
+		return errors.New("it has neither a key nor a value; a null value must be explicit")
+	}
+	return err
+}
 
 // parseJSON parses a line. It ignores the topic and the offset, because the record is written to a new location.
 func parseJSON(line []byte) (*kgo.Record, error) {
-	if !utf8.Valid(line) {
-		return nil, errors.New("not a record: it is not in UTF-8")
-	}
-	if err := checkFields(line); err != nil {
-		return nil, fmt.Errorf("not a record: %w", err)
-	}
 	var j jsonInput
-	dec := json.NewDecoder(bytes.NewReader(line))
-	dec.DisallowUnknownFields() // catches unknown fields in headers
-	if err := dec.Decode(&j); err != nil {
+	if err := j.decode(line); err != nil {
 		return nil, fmt.Errorf("not a record: %w", err)
 	}
 	r := &kgo.Record{Partition: -1}
@@ -125,38 +147,9 @@ func parseJSON(line []byte) (*kgo.Record, error) {
 	return r, nil
 }
 
-// checkFields rejects a JSON object that is not a record, so that it is not sent with a null key and value.
-func checkFields(line []byte) error {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(line, &fields); err != nil {
-		if _, ok := errors.AsType[*json.SyntaxError](err); ok {
-			return fmt.Errorf("%w: each line must be one JSON object (jq -c prints that format)", err)
-		}
-		return err
-	}
-	var unknown []string
-	some := false
-	for name := range fields {
-		i := slices.IndexFunc(inputFields, func(known string) bool { return strings.EqualFold(name, known) })
-		if i < 0 {
-			unknown = append(unknown, strconv.Quote(name))
-		}
-		some = some || i >= 0 && !slices.Contains([]string{"partition", "timestamp", "topic", "offset"}, inputFields[i])
-	}
-	slices.Sort(unknown)
-	switch {
-	case len(unknown) > 0:
-		return fmt.Errorf("unknown fields %s: the fields are %s; --input lines takes a line as the value",
-			strings.Join(unknown, ", "), strings.Join(inputFields, ", "))
-	case !some:
-		return errors.New("it has neither a key nor a value; a null value must be explicit")
-	}
-	return nil
-}
-
 // bytesOf returns the bytes of a key or value. A JSON string is unquoted, and other JSON is returned as it is. If text
 // is null or absent, the result is raw, which comes from the corresponding Base64 field.
-func bytesOf(name string, text json.RawMessage, raw []byte) ([]byte, error) {
+func bytesOf(name string, text jsontext.Value, raw []byte) ([]byte, error) {
 	switch {
 	case text == nil || string(text) == "null":
 		return raw, nil
@@ -165,9 +158,7 @@ func bytesOf(name string, text json.RawMessage, raw []byte) ([]byte, error) {
 	case text[0] != '"':
 		return text, nil
 	}
-	var s string
-	if err := json.Unmarshal(text, &s); err != nil {
-		return nil, fmt.Errorf("not a record: %s: %w", name, err)
-	}
-	return []byte(s), nil
+	// The decoder has validated the string. The only error left is half of a surrogate pair, which becomes U+FFFD.
+	unquoted, _ := jsontext.AppendUnquote(make([]byte, 0, len(text)), text)
+	return unquoted, nil
 }

@@ -11,6 +11,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
+
+	"github.com/millrace/millrace/internal/testkit"
 )
 
 // readAll reads records as "key=value", with <null> for null.
@@ -48,6 +51,11 @@ func TestRecordsAreReadFromJSON(t *testing.T) {
 		{"an object", `{"key":7,"value":{"id": "o1", "cents":3.10}}`, `7={"id": "o1", "cents":3.10}`, ""},
 		{"a list, a word", `{"key":true,"value":[1,"a"]}`, `true=[1,"a"]`, ""},
 		{"bytes", `{"key":"","value":null,"value_base64":"AAE="}`, "=\x00\x01", ""},
+		{"half a surrogate pair", `{"value":"a\ud800b"}`, "<null>=a\ufffdb", ""},
+		{"capitals", `{"Key":"k","VALUE":"v"}`, "k=v", ""},
+		{"bytes only", `{"value_base64":"AAE="}`, "<null>=\x00\x01", ""},
+		{"headers only", `{"headers":[{"name":"a","value":"b"}]}`, "<null>=<null>", ""},
+		{"a time as text", `{"value":"v","timestamp":"noon"}`, "", "timestamp"},
 		{"blank lines and a mark", "\ufeff{\"value\":\"a\"}\r\n\r\n  \n{\"value\":\"b\"}\r\n\n", "<null>=a,<null>=b", ""},
 		{"an object of another kind", `{"id":"o1","cents":3}`, "", `line 1: not a record: unknown fields "cents", "id"`},
 		{"one field too many", `{"key":"k","value":"v","vlaue":1}`, "", `unknown fields "vlaue"`},
@@ -89,6 +97,29 @@ func TestRecordsAreReadFromLines(t *testing.T) {
 		if got != tt.want || (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 			t.Errorf("%s: %q, %v; want %q, error %q", tt.name, got, err, tt.want, tt.err)
 		}
+	}
+}
+
+func TestALineThatAFailedReadCutsOffIsNotARecord(t *testing.T) {
+	broken := errors.New("broken disk")
+	rd := (&input{kind: "lines"}).open(io.MultiReader(strings.NewReader("whole\nha"), iotest.ErrReader(broken)))
+	defer rd.close()
+	if r, err := rd.next(t.Context()); err != nil || string(r.Value) != "whole" {
+		t.Fatalf("line 1 = %v, %v, want whole", r, err)
+	}
+	if r, err := rd.next(t.Context()); !errors.Is(err, broken) {
+		t.Errorf("line 2 = %v, %v, want %v", r, err, broken)
+	}
+}
+
+func TestALineOfJSONIsDecodedOnce(t *testing.T) {
+	if testkit.Race() {
+		t.Skip("the race detector allocates")
+	}
+	line := []byte(`{"topic":"t","partition":1,"offset":7,"timestamp":1799500000000,"key":"k","value":"{\"id\":7}"}`)
+	const most = 10 // the input, the record, six fields and two unquoted strings
+	if got := testing.AllocsPerRun(100, func() { _, _ = parseJSON(line) }); got > most {
+		t.Errorf("parseJSON allocates %v times, want at most %d", got, most)
 	}
 }
 

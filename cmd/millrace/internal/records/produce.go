@@ -101,7 +101,7 @@ func sendLines(cmd *cobra.Command, f *cli.Flags, topic string, in *input, how *c
 	p := &producer{cl: cl, batchBytes: int(batchBytes.Load()), rate: rate, timeout: f.Timeout, progress: cli.NewProgress(cmd.ErrOrStderr())}
 	lines := in.open(cmd.InOrStdin())
 	defer lines.close()
-	err = p.run(cmd.Context(), lines.next)
+	err = p.run(cmd.Context(), lines)
 	return p.report(f, cmd.OutOrStdout(), topic, err)
 }
 
@@ -137,16 +137,17 @@ type producer struct {
 	err   error           // the first error
 }
 
-// run sends the records that the function next returns until io.EOF, and waits for the acknowledgements.
-func (p *producer) run(ctx context.Context, next func(context.Context) (*kgo.Record, error)) error {
+// run sends all records of lines, and waits for the acknowledgements.
+func (p *producer) run(ctx context.Context, lines *reader) error {
 	failed, stop := context.WithCancel(ctx)
 	defer stop()
+	defer context.AfterFunc(failed, lines.close)()
 	pace := cli.NewPace(p.rate)
 	var sent int64
 	var ended error
 	for ended == nil {
 		var r *kgo.Record
-		if r, ended = next(failed); ended != nil {
+		if r, ended = lines.next(failed); ended != nil {
 			break
 		}
 		if ended = pace.Wait(failed, sent); ended != nil {
