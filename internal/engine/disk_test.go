@@ -233,3 +233,7 @@ func (i *diskIterator) Key() []byte   { return []byte(i.keys[i.at]) }
 func (i *diskIterator) Value() []byte { return []byte(i.data[i.keys[i.at]]) }
 func (i *diskIterator) Err() error    { return nil }
 func (i *diskIterator) Close() error  { return nil }
+
+func (i *diskIterator) Narrow(lower, upper []byte) {
+	i.keys, i.at = slices.DeleteFunc(i.keys, func(k string) bool { return !within(k, lower, upper) }), -1
+}

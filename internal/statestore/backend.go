@@ -72,6 +72,9 @@ type Iterator interface {
 	Key() []byte
 	// Value is the entry's value, valid until Next or Close.
 	Value() []byte
+	// Narrow restarts the iterator on the same snapshot, with bounds that lie within its current ones. It must not be
+	// called after Close.
+	Narrow(lower, upper []byte)
 	// Err returns the error that ended the iteration early, or nil.
 	Err() error
 	// Close frees the iterator's resources. A second call does nothing.

@@ -246,6 +246,10 @@ func (i *memoryIterator) move() {
 	}
 }
 
+func (i *memoryIterator) Narrow(lower, upper []byte) {
+	i.lower, i.upper, i.begun, i.ended = bytes.Clone(lower), bytes.Clone(upper), false, false
+}
+
 func (i *memoryIterator) Key() []byte   { return i.scan.Key() }
 func (i *memoryIterator) Value() []byte { return i.scan.Value() }
 func (i *memoryIterator) Err() error    { return nil }

@@ -23,9 +23,8 @@ import (
 type RawView struct {
 	stack *stack
 	clock *clock // nil: rows do not expire
-	// ranges returns the key ranges of a span, each sorted by place, and how many bytes of a stored key precede the
-	// place.
-	ranges  func(k *clock, s Span) (sp span, before int)
+	// ranges returns the key ranges of a span, each sorted by place.
+	ranges  func(k *clock, s Span) rawSpan
 	slicing *slicing // nil unless the rows are slices, which Scan merges into windows
 }
 
@@ -60,9 +59,16 @@ type Span struct {
 	Suffix int `json:",omitempty"`
 }
 
+// A rawSpan describes which stored rows a scan of a [RawView] reads.
+type rawSpan struct {
+	span
+	before int // how many bytes of a stored key precede the place
+	times  timeRange
+}
+
 // Cover returns encoded keys such that [lower, upper) has all keys of the span. Nil leaves an end open.
 func (s Span) Cover() (lower, upper []byte) {
-	if sp, _ := keyValueRanges(nil, s); len(sp.ranges) == 1 {
+	if sp := keyValueRanges(nil, s); len(sp.ranges) == 1 {
 		return sp.ranges[0].lower, sp.ranges[0].upper
 	}
 	return nil, nil
@@ -75,7 +81,7 @@ func (s *KeyValueCore) Raw() RawView {
 
 // Places implements [Readable].
 func (s *KeyValueCore) Places(q Span) func([]byte) ([]byte, bool, error) {
-	sp, _ := keyValueRanges(nil, q)
+	sp := keyValueRanges(nil, q)
 	return func(record []byte) ([]byte, bool, error) {
 		covered := slices.ContainsFunc(sp.ranges, func(r keyRange) bool { return r.has(record) })
 		return record, covered && (sp.accept == nil || sp.accept(record)), nil
@@ -85,7 +91,7 @@ func (s *KeyValueCore) Places(q Span) func([]byte) ([]byte, bool, error) {
 // Raw implements [Readable].
 func (s *WindowCore) Raw() RawView {
 	several := s.options.Duplicates || s.slicing != nil
-	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return windowRanges(s.rows, several, k, q) }, s.slicing}
+	return RawView{&s.stack, s.clock, func(k *clock, q Span) rawSpan { return windowRanges(s.rows, several, k, q) }, s.slicing}
 }
 
 // Places implements [Readable].
@@ -99,7 +105,7 @@ func (s *WindowCore) Places(q Span) func([]byte) ([]byte, bool, error) {
 
 // Raw implements [Readable].
 func (s *SessionCore) Raw() RawView {
-	return RawView{&s.stack, s.clock, func(k *clock, q Span) (span, int) { return sessionRanges(s.rows, k, q) }, nil}
+	return RawView{&s.stack, s.clock, func(k *clock, q Span) rawSpan { return sessionRanges(s.rows, k, q) }, nil}
 }
 
 // Places implements [Readable].
@@ -120,23 +126,24 @@ func places(l layout, before int, accept func(row []byte) bool) func([]byte) ([]
 	}
 }
 
-func keyValueRanges(_ *clock, q Span) (span, int) {
+func keyValueRanges(_ *clock, q Span) rawSpan {
 	if q.Prefix {
-		return span{ranges: []keyRange{{q.First, successor(bytes.Clone(q.First))}}}, 0
+		return rawSpan{span: span{ranges: []keyRange{{q.First, successor(bytes.Clone(q.First))}}}}
 	}
-	return keySpan(q.Keys, q.Suffix, q.First, q.Last), 0
+	return rawSpan{span: keySpan(q.Keys, q.Suffix, q.First, q.Last)}
 }
 
-func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp span, before int) {
+func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp rawSpan) {
 	lo, hi, ok := k.live(q.From, q.To)
 	if !ok {
-		return span{}, 0
+		return sp
 	}
 	if !layout.ByTime {
-		before = 8
+		sp.before, sp.times = 8, timeRange{lo, hi, placeEnd}
 	}
 	if lo == hi && !duplicates && oneKey(q.First, q.Last) {
-		return span{only: layout.Append(nil, q.First, lo, 0)}, before
+		sp.only = layout.Append(nil, q.First, lo, 0)
+		return sp
 	}
 	keys := escapeKeys(q.Keys, q.First, q.Last)
 	sp.accept = acceptWindows(layout, lo, hi, keys)
@@ -145,18 +152,19 @@ func windowRanges(layout keyenc.Window, duplicates bool, k *clock, q Span) (sp s
 	} else {
 		sp.eachSegment(k, lo, hi, keys)
 	}
-	return sp, before
+	return sp
 }
 
-func sessionRanges(layout keyenc.Session, k *clock, q Span) (span, int) {
+func sessionRanges(layout keyenc.Session, k *clock, q Span) (sp rawSpan) {
 	lo, hi, ok := k.live(q.From, math.MaxInt64)
 	if !ok {
-		return span{}, 0
+		return sp
 	}
 	keys := escapeKeys(q.Keys, q.First, q.Last)
-	sp := span{accept: acceptSessions(layout, lo, math.MaxInt64, q.To, keys)}
+	sp.before, sp.times = 8, timeRange{lo, math.MaxInt64, 8 + 8} // the end and the start
+	sp.accept = acceptSessions(layout, lo, math.MaxInt64, q.To, keys)
 	sp.eachSegment(k, lo, hi, keys)
-	return sp, 8
+	return sp
 }
 
 // eachSegment adds a key range for each time segment from lo to hi. There are few segments, because each covers half of
@@ -265,16 +273,16 @@ func (v RawView) Scan(s Span) (RawRows, error) {
 			k = k.at(m)
 			from = max(s.From, k.floor+1, 0)
 		}
-		sp, before := v.ranges(k, s)
+		sp := v.ranges(k, s)
 		if sp.only != nil {
 			body, ok, err := v.body(seen, sp.only)
 			if ok {
-				parts = append(parts, &rawRow{place: sp.only[before:], body: body})
+				parts = append(parts, &rawRow{place: sp.only[sp.before:], body: body})
 			}
 			return err
 		}
 		for _, r := range sp.ranges {
-			part := &rawRange{view: v, accept: sp.accept, before: before, rows: merge{order: sp.direction(r, s.Order)}}
+			part := &rawRange{view: v, span: &sp, buffers: seen.buffers, left: r, rows: merge{order: sp.direction(r, s.Order)}}
 			parts = append(parts, part)
 			if err := part.rows.stack(seen.buffers, v.stack.base, r); err != nil {
 				return err

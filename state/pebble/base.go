@@ -125,18 +125,22 @@ func (b *base) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iter
 	if !b.db.gate.Enter() {
 		return nil, statestore.ErrClosed
 	}
-	opts := &pebble.IterOptions{LowerBound: b.appendKey(nil, dataKey, lower)}
-	if upper == nil {
-		opts.UpperBound = b.appendKey(nil, dataKey+1, nil)
-	} else {
-		opts.UpperBound = b.appendKey(nil, dataKey, upper)
-	}
+	opts := &pebble.IterOptions{}
+	opts.LowerBound, opts.UpperBound = b.bounds(lower, upper)
 	it, err := b.db.p.NewIter(opts)
 	if err != nil {
 		b.db.gate.Leave()
 		return nil, fmt.Errorf("pebble iterate: %w", classify(err))
 	}
-	return &iterator{db: b.db, it: it, order: o}, nil
+	return &iterator{base: b, it: it, order: o}, nil
+}
+
+// bounds returns the stored keys that bound the entries of [lower, upper).
+func (b *base) bounds(lower, upper []byte) (from, to []byte) {
+	if upper == nil {
+		return b.appendKey(nil, dataKey, lower), b.appendKey(nil, dataKey+1, nil)
+	}
+	return b.appendKey(nil, dataKey, lower), b.appendKey(nil, dataKey, upper)
 }
 
 // Apply implements [statestore.BackingStore].
@@ -276,7 +280,7 @@ func (b *base) Checkpoint(dir string) error {
 
 // iterator walks over the entries of one store.
 type iterator struct {
-	db    *db
+	base  *base
 	it    *pebble.Iterator // nil after Close
 	order statestore.Order
 	begun bool
@@ -307,6 +311,11 @@ func (i *iterator) move() bool {
 	}
 }
 
+func (i *iterator) Narrow(lower, upper []byte) {
+	i.it.SetBounds(i.base.bounds(lower, upper))
+	i.begun = false
+}
+
 func (i *iterator) Key() []byte   { return i.it.Key()[prefixLen:] }
 func (i *iterator) Value() []byte { return i.value }
 
@@ -327,7 +336,7 @@ func (i *iterator) Close() error {
 	}
 	err := i.it.Close()
 	i.it = nil
-	i.db.gate.Leave()
+	i.base.db.gate.Leave()
 	if err != nil {
 		return fmt.Errorf("pebble iterate: %w", classify(err))
 	}

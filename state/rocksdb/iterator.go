@@ -37,6 +37,11 @@ func (i *iterator) Next() bool {
 	return i.valid
 }
 
+func (i *iterator) Narrow(lower, upper []byte) {
+	i.c.setBounds(lower, upper)
+	i.begun = false
+}
+
 func (i *iterator) Key() []byte { return i.key[1:] }
 
 func (i *iterator) Value() []byte { return i.value }

@@ -252,6 +252,9 @@ func (m *model) compare(t *testing.T, rnd *rand.Rand) {
 		if diff := cmp.Diff(want, entries(t, m.base, lower, upper, o)); diff != "" {
 			t.Fatalf("iterate [%q, %q) backward %v (-want +got):\n%s", lower, upper, o, diff)
 		}
+		if diff := cmp.Diff(want, narrowedEntries(t, m.base, lower, upper, o)); diff != "" {
+			t.Fatalf("narrow to [%q, %q) backward %v (-want +got):\n%s", lower, upper, o, diff)
+		}
 	}
 }
 
@@ -261,6 +264,24 @@ func entries(t *testing.T, b statestore.BackingStore, lower, upper []byte, o sta
 	if err != nil {
 		t.Fatalf("iterate: %v", err)
 	}
+	return remaining(t, it)
+}
+
+// narrowedEntries is like entries, but narrows an iterator over all keys that has already moved.
+func narrowedEntries(t *testing.T, b statestore.BackingStore, lower, upper []byte, o statestore.Order) []string {
+	t.Helper()
+	it, err := b.Iterate(nil, nil, o)
+	if err != nil {
+		t.Fatalf("iterate: %v", err)
+	}
+	it.Next()
+	it.Narrow(lower, upper)
+	return remaining(t, it)
+}
+
+// remaining reads an iterator to its end, and closes it.
+func remaining(t *testing.T, it statestore.Iterator) []string {
+	t.Helper()
 	defer it.Close()
 	var got []string
 	for it.Next() {
@@ -330,6 +351,9 @@ func iteratorMoment(t *testing.T, r Rig) {
 	}
 	if it.Next() {
 		t.Errorf("sees %q, which was added later", it.Key())
+	}
+	if it.Narrow([]byte("b"), nil); it.Next() {
+		t.Errorf("sees %q after Narrow, which was added later", it.Key())
 	}
 	if err := errors.Join(it.Err(), it.Close(), it.Close()); err != nil {
 		t.Error(err)
