@@ -79,6 +79,7 @@ func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer rows.Close()
+	rows = limited(rows, q.Limit)
 	if text, err := json.Marshal(next); err == nil && q.Watched {
 		w.Header().Set(nextHeader, string(text))
 	}

@@ -102,7 +102,7 @@ func (r JSONRows) Serdes() string { return r.codec.Serdes() }
 // the last one. ok is false if there is none.
 func (r JSONRows) Get(ctx context.Context, which Selection, options ...Option) (row Row[JSONKey, jsontext.Value], ok bool, err error) {
 	if r.Kind() != statestore.KindKeyValue || !which.Key.OK {
-		for row, err := range r.Rows(ctx, which, append(options, Backward())...) {
+		for row, err := range r.Rows(ctx, which, append(options, Backward(), Limit(1))...) {
 			return row, err == nil, err
 		}
 		return row, false, nil

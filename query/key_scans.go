@@ -22,6 +22,7 @@ type keyScan struct {
 	Key        []byte
 	From, To   int64
 	Order      statestore.Order
+	Limit      int `json:",omitempty"` // as in a rowsRequest
 
 	rows []byte // nil if the response has no row for this scan
 }
@@ -34,7 +35,7 @@ const (
 // scanAt starts a scan on another instance.
 func (s *source) scanAt(ctx context.Context, owner string, partitions []int32, w wanted, next changelogs) (statestore.RawRows, error) {
 	if w.key != nil && len(w.key)+len(partitions) <= maxSharedScan {
-		request := keyScan{Partitions: partitions, Key: w.key, From: w.span.From, To: w.span.To, Order: w.span.Order}
+		request := keyScan{Partitions: partitions, Key: w.key, From: w.span.From, To: w.span.To, Order: w.span.Order, Limit: w.limit}
 		shared, err := s.scans.wait(ctx, s.scans.add(lookupQueue{owner, partitions[0]}, request))
 		if err != nil {
 			return nil, err
@@ -44,7 +45,7 @@ func (s *source) scanAt(ctx context.Context, owner string, partitions []int32, w
 		}
 	}
 	q := s.newRequest()
-	q.Partitions, q.Span, q.Watched = partitions, w.span, next != nil
+	q.Partitions, q.Span, q.Limit, q.Watched = partitions, w.span, w.limit, next != nil
 	return s.peers.rows(ctx, owner, q, next)
 }
 
@@ -94,6 +95,7 @@ func (s *scanned) read(k *keyScan) bool {
 		return false
 	}
 	defer rows.Close()
+	rows = limited(rows, k.Limit)
 	for s.rows = s.rows[:0]; rows.Next(); {
 		if s.rows = appendRow(s.rows, rows); len(s.rows) > maxSharedRows {
 			return false

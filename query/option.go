@@ -10,6 +10,7 @@ type Option func(*options)
 type options struct {
 	after      []position
 	order      statestore.Order
+	limit      int
 	here       bool
 	byEncoding bool
 	// caughtUp is called when a watch has yielded the existing rows.
@@ -48,6 +49,10 @@ func CaughtUp(f func()) Option { return func(o *options) { o.caughtUp = f } }
 
 // Backward reverses the order of a scan.
 func Backward() Option { return func(o *options) { o.order = statestore.Backward } }
+
+// Limit ends a scan after n rows. Prefer it to leaving the loop early, because other instances then send at most n rows
+// each. It does not apply to watches. Default: no limit, as with an n below 1.
+func Limit(n int) Option { return func(o *options) { o.limit = n } }
 
 // ByEncoding compares and orders keys by their encoded bytes. Use it to page through keys whose encoding does not
 // preserve their order, such as structs: a Range from the last key of one page returns the next page.

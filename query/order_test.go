@@ -191,6 +191,9 @@ func TestWindowedKeysWithZeroBytesAreInOrder(t *testing.T) {
 	if got, err := listKeys(rows.All(ctx, query.Backward())); !slices.Equal(got, want) || err != nil {
 		t.Errorf("backward: got %#v, %v; want %#v", got, err, want)
 	}
+	if got, err := listKeys(rows.All(ctx, query.Backward(), query.Limit(3))); !slices.Equal(got, want[:3]) || err != nil {
+		t.Errorf("the last three: got %#v, %v; want %#v", got, err, want[:3])
+	}
 }
 
 func TestAQueryFailsBeforeItSkipsAWindowedKey(t *testing.T) {

@@ -42,6 +42,7 @@ type rowsRequest struct {
 	Span       statestore.Span
 	Keys       [][]byte   `json:",omitempty"` // if set, only these keys; Span is ignored
 	Scans      []*keyScan `json:",omitempty"` // if set, only these scans, each with its own partitions
+	Limit      int        `json:",omitempty"` // if above 0, only so many rows; older versions send all
 	Watched    bool
 	Upgrades   int `json:",omitempty"` // how many upgrades of the store's values the sender can decode
 }

@@ -20,6 +20,13 @@ type wanted struct {
 	span statestore.Span
 	key  []byte            // set if the query selects a single key
 	keys keyorder.Encoding // zero: rows come in the order of their encodings
+	// limit is how many of the span's first rows suffice. 0: all.
+	limit int
+}
+
+// sorter returns a sorter for the rows, or nil if stores deliver them in the order of their keys.
+func (w wanted) sorter() *keyorder.Sorter {
+	return w.keys.Sorter(w.span.First, w.span.Last, w.span.Order == statestore.Backward)
 }
 
 // scan yields the rows that a query selects. A failure before the first row is retried.
@@ -36,7 +43,9 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 			yield(none, err)
 			return
 		}
-		w.span.Order = o.order
+		if w.span.Order = o.order; w.sorter() == nil { // a sorter may put any row first
+			w.limit = o.limit
+		}
 		begun, stopped := false, false
 		err = s.retry(ctx, o, func() error {
 			rows, err := s.tryOpen(ctx, w, o)
@@ -44,7 +53,7 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 				return err
 			}
 			defer rows.Close()
-			rows = s.sorted(ctx, rows, w, o)
+			rows = limited(s.sorted(ctx, rows, w, o), o.limit)
 			for rows.Next() {
 				if ctx.Err() != nil {
 					return context.Cause(ctx)
@@ -213,6 +222,24 @@ func scanParts(parts []*engine.Part, store string, span statestore.Span, next ch
 		all = append(all, rows)
 	}
 	return span.Merge(all...), nil
+}
+
+// limited returns the first n rows, or all rows if n is below 1. The caller must close them even if it reads them all.
+func limited(rows statestore.RawRows, n int) statestore.RawRows {
+	if n < 1 {
+		return rows
+	}
+	return &firstRows{rows, n}
+}
+
+type firstRows struct {
+	statestore.RawRows
+	left int
+}
+
+func (f *firstRows) Next() bool {
+	f.left--
+	return f.left >= 0 && f.RawRows.Next()
 }
 
 // peeked wraps rows on which Next was already called once, and yields that first row again.

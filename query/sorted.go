@@ -29,7 +29,7 @@ type heldRow struct {
 
 // sorted returns the wanted rows in the order of their keys.
 func (s *source) sorted(ctx context.Context, rows statestore.RawRows, w wanted, o *options) statestore.RawRows {
-	sorter := w.keys.Sorter(w.span.First, w.span.Last, w.span.Order == statestore.Backward)
+	sorter := w.sorter()
 	if sorter == nil {
 		return rows
 	}

@@ -163,6 +163,7 @@ func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.scans.release()
+	q.options = append(q.options, query.Limit(q.limit+1)) // one more row shows that there are more
 	var lines *reply.Lines
 	for row, err := range rows.Rows(ctx, q.which, q.options...) {
 		late.Stop()
