@@ -63,8 +63,8 @@ func (t *tracker) done() bool {
 
 // groupOptions returns client options that keep t up to date as the group assigns and revokes partitions. An assigned
 // partition is tracked from the group's committed offset to the end of the partition's span. If the group has no
-// committed offset for it, tracking begins at the start of the span. If an assignment leaves nothing to read, the client
-// calls the function finished.
+// committed offset for it, tracking begins at the start of the span. If an assignment leaves nothing to read, the
+// client calls the function finished.
 func (t *tracker) groupOptions(group string, spans map[topicPartition]span, finished func()) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.OnPartitionsAssigned(func(ctx context.Context, cl *kgo.Client, assigned map[string][]int32) {
