@@ -27,77 +27,107 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	what := fmt.Sprintf("store %q", name)
 	untypedKeys := in.KeySerde(what)
 	updater, results := updater.prepare(in, o, what)
-	keys, values := serdeconv.Restore[K](untypedKeys), serdeconv.Restore[A](results)
-	def, life := windowStore(in.T, name, keys, values, spec, updater, o)
-	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
-	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
-		next = updater.sharing(next)
-		if o.Emit != window.OnUpdate || spec.AdvanceMs() < spec.SizeMs() { // a record has several results
-			next = flow.Guard(env, n, next)
-		}
-		t := &timeAggregation[K, A]{
-			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, size: spec.SizeMs(), length: spec.LengthMs(), emit: o.Emit,
-			grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: windowStarts{spec: spec},
-			store: statestore.Typed[*statestore.WindowStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.Key[K], A](next), late: late,
-		}
-		if spec.IsCalendar() {
-			t.calendar = &calendar{spec: spec}
-		}
-		aside := 0
-		if late != nil {
-			aside = 1
-		}
-		emitsEach := emitsEachUpdate(o.Emit, n, aside)
-		if t.updated = flow.SendChanges[window.Key[K], A](pending.keeper(env)); emitsEach {
-			t.updated = t.next
-		}
-		t.updater.untyped = updater.forTask(env, n, pending.kept() || emitsEach && !onlyBuffered(n) && updater.exposes(n, need))
-		if o.Emit == window.OnClose {
-			t.closing = newCloseScanner(env, name, t.store.ObservedTime(), spec.GraceMs())
-			t.store.Released(t.lastEnded(t.closing.before(0)))
-			t.close, t.sliced = t.sendClosed, t.store.Options().Merge != nil
-			t.store.OnMergeFailure(func(err error) error {
-				_, err = env.Failed(n, plan.Processing, 0, err)
-				return err
-			})
-			env.AtTime(n, t.nextClose, t.atTime)
-		}
-		if o.Emit == window.OnCommit {
-			env.AtCommit(n, func() error { return t.emitDirty(need) })
-		}
-		if spec.IsSliding() {
-			s := &slidingAggregation[K, A]{timeAggregation: t, nullValue: flow.NullTest(in.Nulls())}
-			return func(r flow.Record) error { return s.process(&r) }
-		}
-		return func(r flow.Record) error { return t.process(&r) }
-	}, def)
+	keys := serdeconv.Restore[K](untypedKeys)
+	def, life := windowStore(in.T, name, keys, serdeconv.Restore[A](results), spec, updater, o)
+	w := &timeWindows[K, A]{
+		in: in, name: name, spec: spec, emit: o.Emit, updater: updater, nullKey: keys.IsNull,
+		need: &oldValueNeed{}, pending: pendingUpdatesFor(o.Emit),
+	}
+	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, w.build, def)
 	out.Keys = serdeconv.Erase(window.Keys(keys, window.TimeSpec(spec)))
 	if late == nil {
 		out.Node.Use = updater.use(untypedKeys, o.Emit)
 	}
 	out.Node.UsesWatermark, out.Node.Untimely = true, o.Emit == window.OnCommit
 	allowShortcuts(out.Node, spec, updater, results, o, late != nil)
+	closes := timeCloseRule[K](spec, def, life)
+	if o.Emit == window.OnClose {
+		out.Node.DelayMs = closes.length + spec.GraceMs()
+	}
+	return w.pending.watch(&Table{
+		changes: out, values: results, old: w.need, rows: w.rows, stores: []*plan.Store{def}, own: def, closes: closes,
+		inPlace: updater.Change != nil, emitsLate: o.Emit != window.OnUpdate, windowRows: true,
+	}, out.Node)
+}
+
+// timeCloseRule returns the rule by which time windows close.
+func timeCloseRule[K any](spec windowspec.Time, store *plan.Store, life int64) *closeRule {
 	length := spec.LengthMs()
 	if spec.IsCalendar() {
 		length += longestClockChange
 	}
-	if o.Emit == window.OnClose {
-		out.Node.DelayMs = length + spec.GraceMs()
+	return &closeRule{
+		end:   func(k any) int64 { return k.(*window.Key[K]).End },
+		grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), length: length, store: store, life: life,
 	}
-	return pending.watch(&Table{
-		changes: out, values: results, old: need, stores: []*plan.Store{def}, own: def, inPlace: updater.Change != nil, emitsLate: o.Emit != window.OnUpdate, windowRows: true,
-		closes: &closeRule{
-			end: func(k any) int64 { return k.(*window.Key[K]).End }, grace: spec.GraceMs() + spec.LengthMs() - spec.SizeMs(), store: def, life: life,
-			length: length,
-		},
-		rows: func(env plan.Env) Lookup {
-			store := statestore.Typed[*statestore.WindowStore[K, A]](env.Store(name))
-			return untypedRows(func(k window.Key[K]) (opt.V[A], int64, error) {
-				v, timestamp, ok, err := store.Get(k.Key, k.Start)
-				return opt.V[A]{Value: v, OK: ok}, timestamp, err
-			})
-		},
-	}, out.Node)
+}
+
+// timeWindows is the definition of an aggregation over time windows, which all its tasks share.
+type timeWindows[K, A any] struct {
+	in      flow.Stream
+	name    string // of the store
+	spec    windowspec.Time
+	emit    window.EmitMode
+	updater Updater
+	nullKey func(K) bool // nil if K has no null
+	need    *oldValueNeed
+	pending *pendingUpdates
+}
+
+// build returns the entry of the aggregation in one task.
+func (w *timeWindows[K, A]) build(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+	t := w.newAggregation(env, n, next, late)
+	if w.emit == window.OnClose {
+		t.emitOnClose(w.name)
+	}
+	if w.emit == window.OnCommit {
+		env.AtCommit(n, func() error { return t.emitDirty(w.need) })
+	}
+	if w.spec.IsSliding() {
+		s := &slidingAggregation[K, A]{timeAggregation: t, nullValue: flow.NullTest(w.in.Nulls())}
+		return func(r flow.Record) error { return s.process(&r) }
+	}
+	return func(r flow.Record) error { return t.process(&r) }
+}
+
+func (w *timeWindows[K, A]) newAggregation(env plan.Env, n *plan.Node, next, late flow.Entry) *timeAggregation[K, A] {
+	spec := w.spec
+	next = w.updater.sharing(next)
+	if w.emit != window.OnUpdate || spec.AdvanceMs() < spec.SizeMs() { // a record has several results
+		next = flow.Guard(env, n, next)
+	}
+	t := &timeAggregation[K, A]{
+		here: flow.PlaceOf(env, n), env: env, node: n, nullKey: w.nullKey, emit: w.emit,
+		size: spec.SizeMs(), length: spec.LengthMs(), grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: windowStarts{spec: spec},
+		store: w.store(env), observed: env.Observed(n), watermark: env.Watermark(n),
+		next: flow.SendChanges[window.Key[K], A](next), late: late,
+	}
+	if spec.IsCalendar() {
+		t.calendar = &calendar{spec: spec}
+	}
+	aside := 0
+	if late != nil {
+		aside = 1
+	}
+	emitsEach := emitsEachUpdate(w.emit, n, aside)
+	if t.updated = flow.SendChanges[window.Key[K], A](w.pending.keeper(env)); emitsEach {
+		t.updated = t.next
+	}
+	t.updater.untyped = w.updater.forTask(env, n, w.pending.kept() || emitsEach && !onlyBuffered(n) && w.updater.exposes(n, w.need))
+	return t
+}
+
+func (w *timeWindows[K, A]) store(env plan.Env) *statestore.WindowStore[K, A] {
+	return statestore.Typed[*statestore.WindowStore[K, A]](env.Store(w.name))
+}
+
+// rows returns a lookup of the windows in one task.
+func (w *timeWindows[K, A]) rows(env plan.Env) Lookup {
+	store := w.store(env)
+	return untypedRows(func(k window.Key[K]) (opt.V[A], int64, error) {
+		v, timestamp, ok, err := store.Get(k.Key, k.Start)
+		return opt.V[A]{Value: v, OK: ok}, timestamp, err
+	})
 }
 
 // windowStore registers the store of an aggregation over time windows. life is the value for [closeRule].life.
@@ -161,6 +191,18 @@ type timeAggregation[K, A any] struct {
 	closing        closeScanner
 	headers        []processor.Header // of the record that closes windows
 	close          func(key K, start int64, result A, timestamp int64) error
+}
+
+// emitOnClose prepares t to emit each window of the named store when it closes.
+func (t *timeAggregation[K, A]) emitOnClose(store string) {
+	t.closing = newCloseScanner(t.env, store, t.store.ObservedTime(), t.grace)
+	t.store.Released(t.lastEnded(t.closing.before(0)))
+	t.close, t.sliced = t.sendClosed, t.store.Options().Merge != nil
+	t.store.OnMergeFailure(func(err error) error {
+		_, err = t.env.Failed(t.node, plan.Processing, 0, err)
+		return err
+	})
+	t.env.AtTime(t.node, t.nextClose, t.atTime)
 }
 
 func (t *timeAggregation[K, A]) process(r *flow.Record) error {
