@@ -24,12 +24,21 @@ func (s *Sub) AwaitedAt(committed int64) int64 {
 	at := int64(math.MaxInt64)
 	for _, n := range s.order.awaiting[s] {
 		rule := s.TimeRule(n)
-		if n.NextClose == nil || !rule.Follows || rule.Provisional || rule.LagMs > 0 || s.ReadsHops() || committed < 0 {
+		if !n.waitsForClose() || !rule.Follows || rule.Provisional || rule.LagMs > 0 || s.ReadsHops() || committed < 0 {
 			return NoTime
 		}
 		at = min(at, n.NextClose(committed))
 	}
 	return at
+}
+
+// waitsForClose reports whether the records of n have no visible effect until a window closes. Either n holds its
+// results back until then, or its only child does.
+func (n *Node) waitsForClose() bool {
+	if n.NextClose == nil {
+		return false
+	}
+	return n.DelayMs > 0 || len(n.Children) == 1 && n.Children[0] == n.ClosedBy && n.ClosedBy.waitsForClose()
 }
 
 // findAwaiting finds the operators that wait for the commits of each sub-topology. An operator waits if it reads an

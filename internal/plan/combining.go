@@ -25,10 +25,11 @@ type Partials struct {
 
 // Combining is what a task provides to a sink that holds records back to combine them.
 type Combining interface {
-	// Mark remembers the position of the current record in event-time order.
-	Mark()
-	// AtMark calls the function write, whose records get the position that Mark remembered last.
-	AtMark(write func() error) error
+	// Mark remembers the position of the current record in event-time order, under a number. The numbers count from 0
+	// without gaps, and may be used again.
+	Mark(number int)
+	// AtMark calls the function write, whose records get the position that Mark remembered last under that number.
+	AtMark(number int, write func() error) error
 	// Bytes returns the memory that the sink may use.
 	Bytes() int64
 }
@@ -41,12 +42,16 @@ func (o *ordering) findCombined(p *Plan, f flows, subs map[*Node]*Sub) {
 			continue
 		}
 		n, sub := reader.Children[0], subs[reader]
+		if n.Partials == nil || n.Partials.Slice == nil || !n.waitsForClose() {
+			continue
+		}
 		// With combining, the reader's stream time and its open windows are updated later. Only an operator that has
-		// another input or uses stream time could notice that.
-		seen := len(sub.Sources) > 1 || slices.ContainsFunc(sub.Nodes, func(n *Node) bool { return n.UsesStreamTime || n.Expires })
+		// another input, uses stream time or looks windows up could notice that.
+		seen := len(sub.Sources) > 1 || slices.ContainsFunc(sub.Nodes, func(other *Node) bool {
+			return other.UsesStreamTime || other.Expires || other != n && slices.Contains(other.Stores, n.Stores[0])
+		})
 		// The writer must know which records are late, so the watermark must follow from the sources' times alone.
-		rule := o.rules[n]
-		if n.Partials != nil && n.Partials.Slice != nil && n.NextClose != nil && !seen && rule.Follows && !rule.Provisional {
+		if rule := o.rules[n]; !seen && rule.Follows && !rule.Provisional {
 			h.Combined = n
 		}
 	}

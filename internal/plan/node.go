@@ -114,8 +114,8 @@ type Node struct {
 	// UsesWatermark is true if an operator closes windows or stops waiting by event time. A positive DelayMs implies
 	// it.
 	UsesWatermark bool
-	// NextClose is set for an operator whose records have no visible effect until a window closes. It returns the first
-	// watermark after the given one at which a window may close.
+	// NextClose returns the first watermark after the given one at which one of an operator's windows may close. It is
+	// nil if that is not known, or if the operator may act on a record in another way than by updating its windows.
 	NextClose func(watermark int64) int64
 	// Partials is set for an aggregation that can merge partial aggregates. They are addressed to it by Stores[0].Name.
 	Partials *Partials

@@ -16,7 +16,7 @@ import (
 //
 // The combiner writes all partial aggregates before it takes a record that closes a window. So all records in a partial
 // aggregate are late for the same windows, and the results stay the same. In event-time order, the partial aggregates
-// get the position of the last record that the combiner took.
+// get the position of the last record that the combiner took, except before a Suppress: see [lastRecords].
 type combiner struct {
 	*plan.Partials
 	sink      *sink
@@ -28,13 +28,15 @@ type combiner struct {
 
 	index    map[string]int // by partial.id
 	partials []partial      // its spare capacity keeps aggregates for reuse
-	bytes    int64          // the memory that partials and index use
+	last     *lastRecords   // nil unless a Suppress follows the aggregation
+	bytes    int64          // the memory that partials, index and last use
 	// The partial aggregates accept records while c.from <= watermark < c.until.
 	from, until int64
 
 	sliceStart, sliceEnd int64 // of the last record
 	id                   []byte
-	header               [1]processor.Header
+	header               []byte // the value of partialHeader
+	headers              []processor.Header
 }
 
 // A partial is the aggregate of some records that have the same key and windows.
@@ -60,13 +62,16 @@ func combining(s *sink) Entry {
 	}
 	c.Partials, c.task, c.watermark, c.nextClose = n.Partials, task, s.env.Watermark(n), n.NextClose
 	c.encoder, c.store, c.index = NewEncoder(c.Values, "value"), n.Stores[0].Name, map[string]int{}
+	if n.ClosedBy != nil {
+		c.last = &lastRecords{task: task}
+	}
 	return c.take
 }
 
 func (c *combiner) take(r Record) error {
 	c.sink.here.Enter()
 	key, err := c.sink.keys.Encode(r.Key)
-	if err != nil || key == nil || len(key) > maxCombinedKey || !c.isTimely(r.Timestamp) {
+	if err != nil || key == nil || len(key) > maxCombinedKey || !c.isTimely(r.Timestamp) || c.last != nil && areLarge(r.Headers) {
 		return c.pass(r)
 	}
 	now := c.watermark.With(r.Timestamp)
@@ -76,10 +81,15 @@ func (c *combiner) take(r Record) error {
 		}
 		c.until = c.nextClose(now)
 	}
-	if c.from = now; !c.add(key, &r) {
+	c.from = now
+	switch i, added := c.add(key, &r); {
+	case !added:
 		return c.pass(r)
+	case c.last != nil:
+		c.bytes += c.last.set(i, r.Headers)
+	default:
+		c.task.Mark(0)
 	}
-	c.task.Mark()
 	return nil
 }
 
@@ -97,9 +107,9 @@ func (c *combiner) pass(r Record) error {
 	return c.sink.write(r)
 }
 
-// add adds a record to its partial aggregate. It reports false if the aggregator panics. The record must then reach the
-// aggregation, so that the error policy of that operator handles it.
-func (c *combiner) add(key []byte, r *Record) (added bool) {
+// add adds a record to its partial aggregate, and returns the index of that in c.partials. It reports false if the
+// aggregator panics. The record must then reach the aggregation, so that the error policy of that operator handles it.
+func (c *combiner) add(key []byte, r *Record) (_ int, added bool) {
 	defer func() { added = recover() == nil }()
 	if r.Timestamp < c.sliceStart || r.Timestamp >= c.sliceEnd {
 		c.sliceStart, c.sliceEnd = c.Slice(r.Timestamp)
@@ -109,13 +119,13 @@ func (c *combiner) add(key []byte, r *Record) (added bool) {
 		p := &c.partials[i]
 		c.Add(p.aggregate, p.aggregate, r.Value)
 		p.records, p.timestamp = p.records+1, max(p.timestamp, r.Timestamp)
-		return true
+		return i, true
 	}
 	p := partial{id: string(c.id), aggregate: c.spareAggregate(), records: 1, timestamp: r.Timestamp}
 	c.Add(p.aggregate, nil, r.Value)
 	c.index[p.id], c.partials = len(c.partials), append(c.partials, p)
 	c.bytes += partialBytes + int64(len(p.id)) + int64(c.Values.Type.Reflect().Size())
-	return true
+	return len(c.partials) - 1, true
 }
 
 // spareAggregate returns memory for the aggregate of the next partial.
@@ -131,7 +141,7 @@ func (c *combiner) flush() error {
 	if len(c.partials) == 0 {
 		return nil
 	}
-	err := c.task.AtMark(c.writePartials)
+	err := c.writePartials()
 	clear(c.index)
 	c.partials, c.bytes = c.partials[:0], 0
 	return err
@@ -144,17 +154,28 @@ func (c *combiner) writePartials() (err error) {
 			err = fmt.Errorf("encode a partial aggregate for store %q: %v", c.store, v)
 		}
 	}()
-	for i := range c.partials {
-		p := &c.partials[i]
-		value, err := c.encoder.Encode(p.aggregate)
-		if err != nil {
-			return err
-		}
-		c.id = append(c.id[:0], p.id[:len(p.id)-sliceBytes]...)
-		c.header[0] = processor.Header{Key: partialHeader, Value: appendPartialHeader(c.header[0].Value[:0], p.records, c.store)}
-		if err := c.sink.out(c.id, value, p.timestamp, c.header[:]); err != nil {
-			return err
-		}
+	if c.last != nil {
+		return c.last.drain(c.writePartial)
 	}
-	return nil
+	return c.task.AtMark(0, func() error {
+		for i := range c.partials {
+			if err := c.writePartial(i, nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// writePartial writes c.partials[i], with the given headers before its own.
+func (c *combiner) writePartial(i int, headers []processor.Header) error {
+	p := &c.partials[i]
+	value, err := c.encoder.Encode(p.aggregate)
+	if err != nil {
+		return err
+	}
+	c.id = append(c.id[:0], p.id[:len(p.id)-sliceBytes]...)
+	c.header = appendPartialHeader(c.header[:0], p.records, c.store)
+	c.headers = append(append(c.headers[:0], headers...), processor.Header{Key: partialHeader, Value: c.header})
+	return c.sink.out(c.id, value, p.timestamp, c.headers)
 }

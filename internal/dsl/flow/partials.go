@@ -48,6 +48,14 @@ func findPartialHeader(headers []processor.Header) int {
 	return -1
 }
 
+// lastRecordHeaders returns a copy of the headers that a partial aggregate has taken over from its last record.
+func lastRecordHeaders(headers []processor.Header) []processor.Header {
+	if i := findPartialHeader(headers); i > 0 {
+		return plan.CloneHeaders(headers[:i])
+	}
+	return nil
+}
+
 // escaped keeps an ordinary record from being taken for a partial aggregate. If one of the record's headers happens to
 // be named partialHeader, escaped appends an empty header of that name, which the source removes.
 func escaped(headers []processor.Header) []processor.Header {

@@ -190,6 +190,7 @@ func (s *source) run() error {
 	}
 	r, raw := s.record, s.env.Current().Raw
 	if r.Old != nil {
+		r.Headers = lastRecordHeaders(raw.Headers)
 		return s.partials.next(r)
 	}
 	plan.OwnHeaders(raw, s.keepsHeaders)

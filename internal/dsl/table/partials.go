@@ -17,9 +17,10 @@ import (
 // maxPartialBytes limits the size of a partial aggregate. A larger one could cost more than the records it replaces.
 const maxPartialBytes = 256
 
-// allowShortcuts lets the tasks upstream of n, an aggregation over time windows, save work. They may commit less often
-// while no window closes, and may send one partial aggregate in place of several records: see [plan.Partials]. hasLate
-// is true if late records go to a stream of their own.
+// allowShortcuts lets the tasks upstream of n, an aggregation over time windows, save work if the finished topology
+// shows that nobody sees single updates. They may commit less often while no window closes, and may send one partial
+// aggregate in place of several records: see [plan.Partials]. hasLate is true if late records go to a stream of their
+// own.
 func allowShortcuts(n *plan.Node, spec windowspec.Time, updater Updater, results serdecore.Untyped, o Options, hasLate bool) {
 	if spec.IsSliding() {
 		return
@@ -27,7 +28,7 @@ func allowShortcuts(n *plan.Node, spec windowspec.Time, updater Updater, results
 	if updater.MergePartial != nil && pointers.None(updater.Result.Reflect()) && results.Link() == nil {
 		n.Partials = &plan.Partials{Values: results, Add: updater.Next}
 	}
-	if o.Emit != window.OnClose || hasLate {
+	if o.Emit == window.OnCommit || hasLate {
 		return
 	}
 	n.NextClose = spec.NextClose

@@ -68,6 +68,10 @@ func Suppress[K, V any](t *Table, name string, rule Suppression) *Table {
 	if out.changes.Node.DelayMs = rule.Limit.Milliseconds(); rule.UntilClose && t.closes != nil {
 		out.changes.Node.DelayMs = t.closes.length + t.closes.grace
 		windows = closeWindows(out.changes.Node, t.stores)
+		// The number of rows is highest just before a close, with or without combining. Their size may peak at any update.
+		if rule.Bytes == 0 && slices.Contains(windows, t.changes.Node) {
+			out.changes.Node.NextClose = t.changes.Node.NextClose
+		}
 	}
 	return out
 }

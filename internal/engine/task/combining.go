@@ -7,9 +7,14 @@ import "github.com/millrace/millrace/internal/plan"
 // A combiningSink is the task's side of a sink that holds records back to combine them: see [plan.Partials]. The sink
 // writes its records later than they were processed, so the task remembers their place in event-time order.
 type combiningSink struct {
-	order   *eventOrder
-	bytes   int64
-	flush   func() error
+	order *eventOrder
+	bytes int64
+	flush func() error
+	marks []mark
+}
+
+// A mark is the place of a record in event-time order.
+type mark struct {
 	cause   cause
 	instant plan.Instant
 }
@@ -27,14 +32,20 @@ func (e env) Combine(sink *plan.Node, flush func() error) (*plan.Node, plan.Comb
 }
 
 // Mark implements [plan.Combining].
-func (s *combiningSink) Mark() { s.cause, s.instant = s.order.laterCause(), *s.order.instant }
+func (s *combiningSink) Mark(number int) {
+	if number == len(s.marks) {
+		s.marks = append(s.marks, mark{})
+	}
+	m := &s.marks[number]
+	m.cause, m.instant = s.order.laterCause(), *s.order.instant
+}
 
 // AtMark implements [plan.Combining].
-func (s *combiningSink) AtMark(write func() error) error {
+func (s *combiningSink) AtMark(number int, write func() error) error {
 	eo := s.order
 	cause, instant := eo.cause, *eo.instant
 	defer func() { eo.cause, *eo.instant = cause, instant }()
-	eo.cause, *eo.instant = s.cause, s.instant
+	eo.cause, *eo.instant = s.marks[number].cause, s.marks[number].instant
 	return write()
 }
 

@@ -64,14 +64,28 @@ func tallied(s *step, in stream) stream {
 	}).Repartition(s.name + "-closed")
 }
 
-// The driver never combines records.
 func TestCombiningChangesNoResult(t *testing.T) {
-	seeds, combining := testkit.Seeds(t, 200), 0
+	compareWithDriver(t, 200, tumblingTallies, hoppingTallies)
+}
+
+// compareWithDriver appends one of the two steps to random scenarios, and runs them in an engine that is killed once.
+// The driver never combines records.
+func compareWithDriver(t *testing.T, scenarios int, tumbling, hopping operator) {
+	t.Helper()
+	seeds, combining := testkit.Seeds(t, scenarios), 0
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := newScenario(seed, false, 4*grace)
-			if s.result = (&step{op: []operator{tumblingTallies, tumblingTallies, hoppingTallies}[seed%3], name: "tallies", from: []*step{s.result}}); seed%5 == 0 {
-				s.result = &step{op: windows, name: "of-tallies", from: []*step{{op: rekey, name: "rekeyed-tallies", from: []*step{s.result}}}}
+			then := func(op operator, name string) { s.result = &step{op: op, name: name, from: []*step{s.result}} }
+			then([]operator{tumbling, tumbling, hopping}[seed%3], "tallies")
+			switch seed % 5 { // steps that depend on the order of the results
+			case 0:
+				then(rekey, "rekeyed-tallies")
+				then(windows, "of-tallies")
+			case 1:
+				then(rekey, "rekeyed-tallies")
+				then(reduce, "of-tallies")
+				then(updatesOf, "")
 			}
 			d := s.loaded(t)
 			d.Run()
@@ -114,11 +128,14 @@ func (s *site) backlog(records int64) {
 	}
 }
 
+// lookedUp returns rows, after adding a join that looks each of its results up.
+func lookedUp(rows tallies) tallies {
+	kstream.FromTable(rows).JoinTable(rows, func(_ opt.V[tally], row tally) tally { return row })
+	return rows
+}
+
 func TestRecordsAreCombinedOnlyIfNobodyCanTell(t *testing.T) {
-	for name, tt := range map[string]struct {
-		rows    func(timeWindowed) tallies
-		written int
-	}{
+	expectWritten(t, map[string]combiningCase{
 		"on close":           {combinable, 2},
 		"an order may count": {func(w timeWindowed) tallies { return w.Aggregate("minutes", mergedTallies) }, 101},
 		"every update":       {func(w timeWindowed) tallies { return combinable(w.Emit(window.OnUpdate)) }, 101},
@@ -131,12 +148,24 @@ func TestRecordsAreCombinedOnlyIfNobodyCanTell(t *testing.T) {
 			largest := w.Aggregate("minutes", agg.Max(func(string) float64 { return 100 }), ktable.Values(serde.JSON[opt.V[float64]]()))
 			return largest.MapValues(func(n opt.V[float64]) tally { return tally{Count: int64(n.Value)} })
 		}, 101},
+		"a lookup": {func(w timeWindowed) tallies { return lookedUp(combinable(w)) }, 101},
 		"stream time": {func(w timeWindowed) tallies {
 			rows := combinable(w)
 			withStreamTime(countsOf(rows).SelectKey(all), "times")
 			return rows
 		}, 101},
-	} {
+	})
+}
+
+// A combiningCase is an aggregation, with the number of records that 101 input records leave in its repartition topic.
+type combiningCase struct {
+	rows    func(timeWindowed) tallies
+	written int
+}
+
+func expectWritten(t *testing.T, cases map[string]combiningCase) {
+	t.Helper()
+	for name, tt := range cases {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSite(t, 1, "orders")
@@ -166,17 +195,19 @@ func dropped(app *engine.App) (byReason map[string]int64) {
 }
 
 func TestEachLateRecordOfAPartialAggregateIsCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, 1, "orders")
-		s.write("orders", at(5, "a", 0))
-		s.write("orders", at(minute, "a", 0))
-		s.backlog(7)
-		s.start(topologyOf(combinable))
-		expect(t, s.results(), "k=1@5")
-		if got := dropped(s.apps[0]); len(got) != 1 || got["late"] != 7 {
-			t.Errorf("dropped: %v, want 7 late records", got)
-		}
-	})
+	for _, rows := range []func(timeWindowed) tallies{combinable, heldUntilClose} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t, 1, "orders")
+			s.write("orders", at(5, "a", 0))
+			s.write("orders", at(minute, "a", 0))
+			s.backlog(7)
+			s.start(topologyOf(rows))
+			expect(t, s.results(), "k=1@5")
+			if got := dropped(s.apps[0]); len(got) != 1 || got["late"] != 7 {
+				t.Errorf("dropped: %v, want 7 late records", got)
+			}
+		})
+	}
 }
 
 func TestAPanicOfTheAggregatorSkipsOnlyItsRecord(t *testing.T) {
@@ -236,6 +267,7 @@ func TestANewVersionMergesThePartialAggregatesThatItFinds(t *testing.T) {
 		"every update":            {func(w timeWindowed) tallies { return combinable(w.Emit(window.OnUpdate)) }, []string{"k=10@9", "k=11@20", "k=1@60000"}},
 		"another aggregation":     {func(w timeWindowed) tallies { w.Reduce("texts", pair); return combinable(w) }, []string{"k=11@20"}},
 		"no declaration of order": {func(w timeWindowed) tallies { return w.Aggregate("minutes", mergedTallies) }, []string{"k=11@20"}},
+		"a Suppress":              {heldUntilClose, []string{"k=11@20"}},
 		"another store":           {func(w timeWindowed) tallies { return w.Aggregate("renamed", tallying) }, []string{"k=1@20"}},
 	} {
 		t.Run(name, func(t *testing.T) {

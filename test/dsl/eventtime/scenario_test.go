@@ -113,6 +113,9 @@ const (
 
 	tumblingTallies operator = "tumbling-tallies"
 	hoppingTallies  operator = "hopping-tallies"
+
+	suppressedTumbling operator = "suppressed-tumbling"
+	suppressedHopping  operator = "suppressed-hopping"
 )
 
 // The functions of the program.

@@ -143,6 +143,8 @@ func (b builder) newStream(s *step) stream {
 		return kstream.From(b.t, topic.Of[string, string](s.name))
 	case tumblingTallies, hoppingTallies:
 		return tallied(s, in)
+	case suppressedTumbling, suppressedHopping:
+		return talliedAndSuppressed(s, in)
 	default:
 		return b.waiting(s, in)
 	}
