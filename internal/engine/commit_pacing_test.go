@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -86,7 +87,19 @@ func runPaced(t *testing.T, operators func(texts) texts, interval time.Duration,
 
 // closingWindows regroups the records, and emits the closing time of each window of 10 s.
 func closingWindows(in texts) texts {
-	counts := in.GroupBy("all", func(key, _ string) string { return key + "!" }).Windowed(window.Tumbling(10 * time.Second)).Emit(window.OnClose).Count("counts")
+	return closingTimes(regroupedWindows(in).Emit(window.OnClose).Count("counts"))
+}
+
+// suppressedWindows is closingWindows with Suppress.
+func suppressedWindows(in texts) texts {
+	return closingTimes(regroupedWindows(in).Count("counts").Suppress("held", ktable.UntilWindowCloses()))
+}
+
+func regroupedWindows(in texts) *kstream.TimeWindowed[string, string] {
+	return in.GroupBy("all", func(key, _ string) string { return key + "!" }).Windowed(window.Tumbling(10 * time.Second))
+}
+
+func closingTimes(counts *ktable.KTable[window.Key[string], int64]) texts {
 	return kstream.FromTable(counts).Map(func(k window.Key[string], _ opt.V[int64]) (string, string) {
 		return k.Key, strconv.FormatInt(k.End+window.DefaultGrace.Milliseconds(), 10)
 	})
@@ -118,6 +131,7 @@ func TestASteadyFlowCommitsAsOftenAsSomebodyCanSee(t *testing.T) {
 		"results all the time":     {noSteps, 0, nothing, 4, 5, 11, 300 * time.Millisecond},
 		"a given interval":         {noSteps, 500 * time.Millisecond, nothing, 2, 2, 11, 600 * time.Millisecond},
 		"windows that close":       {closingWindows, 0, nothing, 1, 1, 11, 450 * time.Millisecond},
+		"suppressed windows":       {suppressedWindows, 0, nothing, 1, 1, 11, 450 * time.Millisecond},
 		"windows that are read":    {closingWindows, 0, queryCounts, 4, 5, 11, 650 * time.Millisecond},
 		"side effects beside them": {withForeach, 0, nothing, 4, 5, 250, 650 * time.Millisecond},
 	} {
