@@ -33,3 +33,25 @@ func BenchmarkOverlap(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkSliding counts in sliding windows that are emitted on close. Ten keys take turns, and a window holds the
+// given number of a key's records. The time is that of a record and its two results.
+func BenchmarkSliding(b *testing.B) {
+	const keys = 10
+	for _, records := range []int64{1, 2, 10, 30, 100, 1000, 10_000} {
+		b.Run(fmt.Sprintf("records=%d", records), func(b *testing.B) {
+			size := keys*records - keys/2
+			s := newSpeedTask(b, func(in, _ *kstream.KStream[int64, int64]) {
+				in.GroupByKey().Windowed(window.Sliding(time.Duration(size) * time.Second).Grace(time.Minute)).Emit(window.OnClose).Count("n").
+					To(topic.Of[window.Key[int64], int64]("out"))
+			})
+			for s.keys, s.step, s.at = keys, 1000, size; s.at < 3*size+5000; {
+				s.run(b, false)
+			}
+			for b.Loop() {
+				s.run(b, false)
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/5000, "ns/record")
+		})
+	}
+}

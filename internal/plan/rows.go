@@ -22,12 +22,13 @@ type Rows struct {
 	Foreign *Foreign `json:"foreign,omitempty"`
 }
 
-// Slices describes the hopping windows of a store whose rows may be slices: spans of time that several windows share.
+// Slices describes the windows of a store whose rows may be slices: spans of time that several windows share.
 // The store's operator has the same name as the store.
 type Slices struct {
-	SizeMs    int64 `json:"sizeMs"`
+	SizeMs    int64 `json:"sizeMs"` // with the last ms of a sliding window
 	AdvanceMs int64 `json:"advanceMs"`
-	KeptMs    int64 `json:"keptMs"` // how long after its start a window expires
+	KeptMs    int64 `json:"keptMs"`            // how long after its start a window expires
+	Sliding   bool  `json:"sliding,omitempty"` // a window exists only if it has a row of its own
 }
 
 // Foreign names the topics of a foreign-key join.

@@ -97,7 +97,7 @@ func (m *rowMover) place(r *plan.Raw) error {
 		}
 	}
 	switch {
-	case m.wasSent(r):
+	case m.wasSent(r), m.isGone(r):
 	case home:
 		return m.write(m.hash.Of(key, m.to), r)
 	case m.format.anywhere || m.from == m.to:

@@ -14,7 +14,7 @@ import (
 // A new task that inherits keys from several old ones resumes at the earliest of their times. For the keys of the
 // others, windows come back that were emitted or had expired. The row of such a window can be left out, but a slice
 // counts for later windows too. And if only some slices are left, the window has a wrong result. So these windows are
-// withdrawn by a row of their own.
+// withdrawn by a row of their own. A sliding window needs no withdrawal: it is gone if its own row is left out.
 
 // lastGone returns the start of the last window of the current old partition that must not come back, or NoTime.
 func (m *rowMover) lastGone() int64 {
@@ -32,10 +32,15 @@ func (m *rowMover) lastGone() int64 {
 	return gone / s.AdvanceMs * s.AdvanceMs
 }
 
+// isGone reports whether r is a row of sliding windows that are all gone.
+func (m *rowMover) isGone(r *plan.Raw) bool {
+	return m.gone != plan.NoTime && m.store.Rows.Slices.Sliding && int64(binary.BigEndian.Uint64(r.Key[len(r.Key)-layout.WindowEnd:])) <= m.gone
+}
+
 // withdrawal returns the row that withdraws those windows of a slice that are gone, or nil if r is no such slice. all
 // is true if the slice has no other windows.
 func (m *rowMover) withdrawal(r *plan.Raw) (_ *plan.Raw, all bool) {
-	if m.gone == plan.NoTime {
+	if m.gone == plan.NoTime || m.store.Rows.Slices.Sliding {
 		return nil, false
 	}
 	e, at, advance := binary.BigEndian, len(r.Key)-layout.WindowEnd, m.store.Rows.Slices.AdvanceMs

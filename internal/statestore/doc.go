@@ -69,7 +69,7 @@
 //
 // A store of hopping windows may hold slices, each of which counts for many windows (window_slices.go). A queue of two
 // stacks merges them (window_slices_stack.go), for the windows that close (window_slices_release.go) and for queries
-// (window_slices_raw.go).
+// (window_slices_raw.go). Sliding windows have a row each beside their slices (window_slices_sliding.go).
 //
 // # Files
 //

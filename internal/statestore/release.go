@@ -20,21 +20,29 @@ func (s *WindowCore) release(to int64, fn releaser) error {
 	if s.clock.releaseIfNoneDue(to) {
 		return nil
 	}
-	if s.slicing != nil {
-		return s.releaseSlices(to, fn)
+	switch {
+	case s.slicing == nil:
+		return s.releaseRows(to, fn)
+	case s.slicing.sliding:
+		return s.releaseSliding(to, fn)
 	}
+	return s.releaseSlices(to, fn)
+}
+
+// releaseRows releases the own rows of windows.
+func (s *WindowCore) releaseRows(to int64, fn releaser) error {
 	hasEnded := func(waitingRow) (bool, error) { return true, nil }
 	give := func(r waitingRow) error {
-		if row := s.inKeyCache(r); row != nil {
-			return fn(r.key, r.time, 0, row.value(), row.timestamp)
-		}
-		e, err := s.cellOf(r.key, nil, r.time)
-		if err != nil || !e.OK {
+		v, timestamp, ok, err := s.read(r.key, slice{last: r.time})
+		if err != nil || !ok {
 			return err
 		}
-		return fn(r.key, r.time, 0, e.lend(), e.Timestamp)
+		return fn(r.key, r.time, 0, v, timestamp)
 	}
 	return s.clock.releaseAll(to, hasEnded, s.prepare, give, func(after int64) error {
+		if s.slicing != nil {
+			return s.releaseScanned(s.scanWhere(after+1, true), to, fn)
+		}
 		return s.releaseScanned(s.scan(bounds{}, after+1, math.MaxInt64, Forward), to, fn)
 	})
 }
@@ -55,17 +63,6 @@ func (s *timedCore) releaseScanned(rows *rowScan, to int64, fn releaser) error {
 			}
 		}
 	}
-}
-
-// inKeyCache returns a row if the store's per-key cache (keycache.go) has it, and otherwise nil.
-func (s *WindowCore) inKeyCache(r waitingRow) *cachedRow {
-	if s.keyCache == nil || s.options.Duplicates { // Cell rejects a store with duplicates
-		return nil
-	}
-	if rows, _ := s.keyCache.peekFrom(s.hash(r.key), r.key, r.time); rows.Len() > 0 && rows.at(0).time == r.time {
-		return rows.at(0)
-	}
-	return nil
 }
 
 // prepare prefetches up to prefetchKeys rows, and reads the uncached ones in one batch.

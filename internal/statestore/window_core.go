@@ -44,9 +44,9 @@ type WindowOptions struct {
 	// Advance is the time between the starts of hopping windows, in ms. It is a hint that each record looks up its rows in
 	// all of them, the earliest first. Without Merge, it changes nothing that is stored.
 	Advance int64
-	// Merge makes the rows slices of hopping windows (window_slices.go). It sets *now to the merge of *a and *b, and
-	// returns true. now may be a. It must ignore order, and modify nothing that the values point to. Such a store needs
-	// UntilReleased, and only Release, EachWindow and Raw read its windows.
+	// Merge makes the rows slices of hopping windows (window_slices.go), or of sliding ones if Advance is 0. It sets *now
+	// to the merge of *a and *b, and returns true. now may be a. It must ignore order, and modify nothing that the values
+	// point to. Such a store needs UntilReleased, and only Release, EachWindow and Raw read its windows.
 	Merge func(now, a, b any) bool
 }
 
@@ -70,6 +70,7 @@ type WindowCore struct {
 
 	slicing     *slicing // nil: each window has a row
 	stacks      stackCache
+	sliced      slicedKeys
 	mergeFailed func(error) error // see [WindowStore.OnMergeFailure]
 }
 
@@ -86,7 +87,7 @@ func newWindowCore(name string, keys, values Codec, rows *slab.Type, w WindowOpt
 		s.hold()
 	}
 	if w.Merge != nil {
-		s.slicing = &slicing{size: w.Size, advance: w.Advance, merge: w.Merge, values: &s.values}
+		s.slicing = &slicing{size: w.Size, advance: max(w.Advance, 1), sliding: w.Advance == 0, merge: w.Merge, values: &s.values}
 		s.mergeFailed = s.failed
 	}
 	if w.Duplicates || w.Listed {

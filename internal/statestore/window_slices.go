@@ -33,8 +33,15 @@ type slice struct {
 // A slicing is the layout and the merge of a store's slices. It is safe for concurrent use.
 type slicing struct {
 	size, advance int64
+	sliding       bool // see window_slices_sliding.go
 	merge         func(now, a, b any) bool
 	values        *Codec
+}
+
+// mergeInto merges v into the value of into.
+func (c *slicing) mergeInto(into, v slab.Ref) {
+	p := c.values.slab.Pointer(into)
+	c.merge(p, p, c.values.slab.Pointer(v))
 }
 
 // first returns the start of the first window that r counts for.
@@ -51,7 +58,12 @@ const maxStackDepth = 1 << 16
 
 // ahead returns for how many ms of window starts the rows of a key are read at once. With half a window, records that
 // are less late than that all go to the back of a [sliceStack].
-func (c *slicing) ahead() int64 { return min(c.size/2/c.advance, maxStackDepth) * c.advance }
+func (c *slicing) ahead() int64 {
+	if c.sliding { // few of the starts have a window
+		return c.size / 2
+	}
+	return min(c.size/2/c.advance, maxStackDepth) * c.advance
+}
 
 var errSliced = errors.New("state: a store of slices has no row per window")
 
@@ -60,12 +72,12 @@ func (s *WindowCore) sliceOf(first, last int64) slice {
 	if first == last {
 		return slice{last: last}
 	}
-	return slice{last, uint32((last - first) / s.options.Advance)}
+	return slice{last, uint32((last - first) / s.slicing.advance)}
 }
 
 // awaitSlice is [WindowStore.Await].
 func (s *WindowCore) awaitSlice(key []byte, err error, first, last int64) error {
-	if st := s.stacks.byKey[string(key)]; st != nil && err == nil {
+	if st := s.stacks.byKey[string(key)]; st != nil && err == nil && !st.sliding {
 		st.expect(s.sliceOf(first, last))
 	}
 	return s.await(key, err, first)
@@ -91,23 +103,26 @@ func (s *WindowCore) loadStack(st *sliceStack, key []byte, from int64) error {
 
 // fillGap makes the stack of a key exact for the window at from, and maybe for later ones.
 func (s *WindowCore) fillGap(st *sliceStack, key []byte, from int64) error {
-	return s.addSlices(st, key, from, st.openGap(from), func(r slice) bool { return st.first(r) < from })
+	entered := from
+	if len(st.pending) > 0 {
+		entered = min(from, st.first(st.pending[0]))
+	}
+	return s.addSlices(st, key, from, st.openGap(from), func(r slice) bool { return st.first(r) < entered })
 }
 
 // addSlices adds the wanted slices of a key whose last window is in [from, to].
 func (s *WindowCore) addSlices(st *sliceStack, key []byte, from, to int64, wanted func(slice) bool) error {
-	rows, at := s.scan(oneKeyOnly(key), from, to, Backward), timedScan{store: &s.timedCore}
-	for _, _, ok := at.next(rows); ok; _, _, ok = at.next(rows) {
-		if r := (slice{at.time, uint32(at.rest)}); wanted(r) {
-			st.add(r, rows.value, rows.timestamp)
+	return s.walk(key, from, to, Backward, func(r slice, v slab.Ref, timestamp int64) bool {
+		if (r.seq != 0 || !st.withoutOwn) && wanted(r) {
+			st.add(r, v, timestamp)
 		}
-	}
-	return rows.err
+		return true
+	})
 }
 
 // readerOf returns the lookup of a key's slices.
 func (s *WindowCore) readerOf(key []byte) sliceReader {
-	return func(r slice) (slab.Ref, int64, bool, error) { return s.get(s.sliceCell(key, nil, r)) }
+	return func(r slice) (slab.Ref, int64, bool, error) { return s.read(key, r) }
 }
 
 // eachWindow is [WindowStore.EachWindow].

@@ -29,12 +29,14 @@ func (c *stackCache) depth() int { return maxStackDepth >> c.halvings }
 // Released is [WindowStore.Released].
 func (s *WindowCore) Released(t int64) {
 	s.dropStacks()
+	s.sliced = nil
 	s.timedCore.Released(t)
 }
 
 // Discard implements [Core].
 func (s *WindowCore) Discard() {
 	s.dropStacks()
+	s.sliced = nil
 	s.core.Discard()
 }
 
@@ -78,13 +80,50 @@ func (s *WindowCore) keepStack(key []byte, st *sliceStack, limit int64) {
 		}
 	}
 	if c.bytes > limit {
-		c.forget(key, st)
+		s.forgetStack(key)
+	}
+	s.reserved = c.bytes
+}
+
+func (s *WindowCore) forgetStack(key []byte) {
+	if st := s.stacks.byKey[string(key)]; st != nil {
+		delete(s.stacks.byKey, string(key))
+		s.stacks.bytes -= st.bytes
+		s.reserved = s.stacks.bytes
 	}
 }
 
-func (c *stackCache) forget(key []byte, st *sliceStack) {
-	delete(c.byKey, string(key))
-	c.bytes -= st.bytes
+// deepenStacks undoes one halving of their depth if the stacks take little memory.
+func (s *WindowCore) deepenStacks() {
+	if s.stacks.halvings > 0 && s.stacks.bytes < s.stacksLimit()/4 {
+		s.stacks.halvings--
+	}
+}
+
+// stackAt returns the stack of a key, exact for the window at from.
+func (s *WindowCore) stackAt(key []byte, from int64) (*sliceStack, error) {
+	st := s.stacks.byKey[string(key)]
+	if st == nil {
+		st = newSliceStack(s.slicing)
+		st.withoutOwn = st.sliding
+	}
+	switch {
+	case from > st.until:
+		return st, s.loadStack(st, key, from)
+	case from > st.exact:
+		return st, s.fillGap(st, key, from)
+	}
+	return st, nil
+}
+
+// takerOf returns the function that releases the windows of a key.
+func (s *WindowCore) takerOf(key []byte, fn releaser) windowTaker {
+	return func(start int64, v slab.Ref, timestamp int64, failed error) error {
+		if failed != nil {
+			return s.mergeFailed(failed)
+		}
+		return fn(key, start, 0, v, timestamp)
+	}
 }
 
 // A sliceRelease is the release of the windows that start in one segment, up to the time to. It takes keys in order.
@@ -104,14 +143,12 @@ func (s *WindowCore) releaseSlices(to int64, fn releaser) error {
 	for k := s.clock; !k.releaseIfNoneDue(to); {
 		from := max(s.NextRelease(), 0)
 		r := sliceRelease{s: s, to: min(to, s.endOfSegment(from)), limit: s.stacksLimit(), done: NoTime}
-		if s.stacks.bytes < r.limit/4 {
-			s.stacks.halvings = max(s.stacks.halvings-1, 0)
-		}
+		s.deepenStacks()
 		err := r.indexed(fn)
 		if err == nil && r.to > k.waiting.completeUpTo {
 			err = r.scanned(from, fn)
 		}
-		if s.reserved = s.stacks.bytes; err != nil {
+		if err != nil {
 			return err
 		}
 		k.release(r.to)
@@ -182,26 +219,12 @@ func (r *sliceRelease) cover(key []byte, from, upTo int64, fn releaser) error {
 // for later windows too.
 func (r *sliceRelease) advance(from int64, fn releaser) (more bool, _ error) {
 	s := r.s
-	st := s.stacks.byKey[string(r.key)]
-	if st == nil {
-		st = newSliceStack(s.slicing)
-	}
-	var err error
-	if from > st.until {
-		err = s.loadStack(st, r.key, from)
-	} else if from > st.exact {
-		err = s.fillGap(st, r.key, from)
-	}
+	st, err := s.stackAt(r.key, from)
 	if err != nil {
 		return false, err
 	}
 	r.done = min(r.to, st.exact)
-	if err := st.each(from, r.done, s.readerOf(r.key), func(start int64, v slab.Ref, timestamp int64, failed error) error {
-		if failed != nil {
-			return s.mergeFailed(failed)
-		}
-		return fn(r.key, start, 0, v, timestamp)
-	}); err != nil {
+	if err := st.each(from, r.done, s.readerOf(r.key), s.takerOf(r.key, fn)); err != nil {
 		return false, err
 	}
 	if more = st.reach > r.done; more && r.done == r.to {
@@ -210,7 +233,7 @@ func (r *sliceRelease) advance(from int64, fn releaser) (more bool, _ error) {
 	if more || len(st.pending) > 0 {
 		s.keepStack(r.key, st, r.limit)
 	} else {
-		s.stacks.forget(r.key, st)
+		s.forgetStack(r.key)
 	}
 	return more, nil
 }

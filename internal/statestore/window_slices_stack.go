@@ -28,6 +28,8 @@ type sliceStack struct {
 	pending []slice    // the slices that enter by until, ordered by their first window
 	failure error      // why the last merge that panicked did so
 	bytes   int64      // as last counted by a [stackCache]
+	// withoutOwn says that the owner adds the own row of each sliding window itself, when it reaches that window.
+	withoutOwn bool
 }
 
 // The indexes in sliceStack.parts.
@@ -131,24 +133,31 @@ func (st *sliceStack) join(i int, p partial, v slab.Ref) {
 	case into.state != partialValue || p.state == partialEmpty:
 	case was == partialEmpty:
 		st.values.slab.Copy(st.merged.At(i), v)
-	case !st.tryMerge(st.values.slab.Pointer(st.merged.At(i)), st.values.slab.Pointer(v)):
+	case !st.tryMerge(st.merged.At(i), v):
 		into.state = partialFailed
 	}
 }
 
 // tryMerge returns false if the merge panics, as for a sum that overflows. That fails only the windows that need it.
-func (st *sliceStack) tryMerge(into, other any) (ok bool) {
+func (st *sliceStack) tryMerge(into, other slab.Ref) (ok bool) {
 	defer func() {
 		if v := recover(); v != nil {
 			st.failure = fmt.Errorf("merge the slices of a window: %v", v)
 		}
 	}()
-	return st.merge(into, into, other)
+	st.mergeInto(into, other)
+	return true
 }
 
 // next returns the start of the first window from a time on that may have a result, or math.MaxInt64.
 func (st *sliceStack) next(from int64) int64 {
 	start := int64(math.MaxInt64)
+	if st.sliding {
+		if i := slices.IndexFunc(st.pending, func(r slice) bool { return r.seq == 0 }); i >= 0 {
+			start = st.pending[i].last
+		}
+		return start
+	}
 	if from <= st.reach {
 		start = (from + st.advance - 1) / st.advance * st.advance
 	}
@@ -163,23 +172,26 @@ func (st *sliceStack) next(from int64) int64 {
 func (st *sliceStack) each(from, to int64, read sliceReader, take windowTaker) error {
 	for start := st.next(from); start <= to; start = st.next(start + 1) {
 		st.leave(start)
-		st.parts[resultPart] = partial{}
 		if err := st.enter(start, read); err != nil {
 			return err
 		}
-		var err error
-		switch p, v := st.parts[resultPart], st.merged.At(resultPart); p.state {
-		case partialValue:
-			err = take(start, v, p.timestamp, nil)
-		case partialFailed:
-			err = take(start, v, p.timestamp, st.failure)
-		case partialEmpty, partialWithdrawn:
-		}
-		if err != nil {
+		if err := st.result(start, take); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// result passes the window that enter has merged to take, if it has a result.
+func (st *sliceStack) result(start int64, take windowTaker) error {
+	switch p, v := st.parts[resultPart], st.merged.At(resultPart); p.state {
+	case partialValue:
+		return take(start, v, p.timestamp, nil)
+	case partialFailed:
+		return take(start, v, p.timestamp, st.failure)
+	default:
+		return nil
+	}
 }
 
 // leave drops the slices that do not count for the window at start.
@@ -204,14 +216,16 @@ func (st *sliceStack) openGap(from int64) (to int64) {
 
 // enter adds the slices that begin with the window at start, and merges that window's result.
 func (st *sliceStack) enter(start int64, read sliceReader) error {
+	st.parts[resultPart] = partial{}
 	aligned := start%st.advance == 0 // otherwise the window was written with another advance, and has just its own row
 	for ; len(st.pending) > 0 && st.first(st.pending[0]) <= start; st.pending = st.pending[1:] {
 		switch v, timestamp, ok, err := read(st.pending[0]); {
 		case err != nil:
 			return err
-		case ok && aligned:
+		case !ok || st.pending[0].last < start: // a rescale may have omitted all sliding windows of a slice
+		case aligned:
 			st.add(st.pending[0], v, timestamp)
-		case ok:
+		default:
 			st.join(resultPart, partial{timestamp: timestamp, state: partialValue}, v)
 		}
 	}

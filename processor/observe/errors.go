@@ -94,7 +94,7 @@ func (e *StoreChangedError) Error() string {
 		was = "as " + e.Was
 	}
 	if e.Newer && strings.HasPrefix(e.Is, "window store") {
-		return fmt.Sprintf("store %q was upgraded by another version of the program (task %s): it was written %s, which a %s can't read: run a version that has all its upgrades (serde.Upgrade); if it holds slices of hopping windows, keep window.OnClose, the advance and the aggregator, and do not join the table; or give the store another name, so that it starts empty",
+		return fmt.Sprintf("store %q was upgraded by another version of the program (task %s): it was written %s, which a %s can't read: run a version that has all its upgrades (serde.Upgrade); if it holds slices of windows, keep window.OnClose, the advance and the aggregator, and do not join the table; or give the store another name, so that it starts empty",
 			e.Store, e.Task, was, e.Is)
 	}
 	if e.Newer {

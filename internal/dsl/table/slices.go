@@ -19,7 +19,7 @@ const minOverlapToSlice = 16
 // maySlice reports whether an aggregation gives the same results with a row per slice as with a row per window,
 // provided that no other operator reads its store.
 func maySlice(spec windowspec.Time, emit window.EmitMode, updater Updater) bool {
-	if emit != window.OnClose || updater.Merge == nil || updater.Change != nil || spec.IsSliding() || spec.IsCalendar() || spec.AdvanceMs() <= 0 {
+	if emit != window.OnClose || updater.Merge == nil || updater.Change != nil || spec.IsCalendar() || spec.AdvanceMs() <= 0 {
 		return false
 	}
 	overlap := spec.SizeMs() / spec.AdvanceMs()

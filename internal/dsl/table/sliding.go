@@ -24,6 +24,7 @@ type slidingAggregation[K, A any] struct {
 	*timeAggregation[K, A]
 	nullValue func(any) bool      // nil if the value type has no null
 	found     []statestore.Row[A] // existing windows, each with the timestamp of its last record
+	skipped   opt.V[startRange]   // existing windows that contain the record and are not in found: see sliding_slices.go
 	// latest is the window that the current record has set last. A window that starts just after the previous record
 	// and ends with the current one is created twice, and the second change needs the first result as its old value.
 	latest opt.V[statestore.Row[A]]
@@ -58,6 +59,9 @@ func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
 	if err := s.slide(r, closed); err != nil {
 		return err
 	}
+	if err := s.putSkipped(r); err != nil {
+		return err
+	}
 	if s.emit != window.OnClose {
 		return nil
 	}
@@ -66,7 +70,7 @@ func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
 
 // slide adds r to the existing windows that contain it, the latest first, and creates the windows that r needs.
 func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
-	if err := s.find(*r.Key.(*K), max(0, r.Timestamp-2*s.size), r.Timestamp+1); err != nil {
+	if err := s.find(*r.Key.(*K), r.Timestamp, closed); err != nil {
 		return err
 	}
 	if r.Timestamp < s.size {
@@ -131,10 +135,13 @@ func (s *slidingAggregation[K, A]) early(r *flow.Record, closed int64) error {
 	return s.put(r, 0, first, closed)
 }
 
-// find collects the windows of key that start between from and to, in order.
-func (s *slidingAggregation[K, A]) find(key K, from, to int64) (err error) {
-	s.latest.OK = false
-	s.found, err = s.store.AppendRows(s.found[:0], key, from, to)
+// find collects the windows of key that a record at t may update or copy, in order.
+func (s *slidingAggregation[K, A]) find(key K, t, closed int64) (err error) {
+	s.latest.OK, s.skipped.OK = false, false
+	if s.sliced {
+		return s.findSliced(key, t, closed-s.size)
+	}
+	s.found, err = s.store.AppendRows(s.found[:0], key, max(0, t-2*s.size), t+1)
 	return err
 }
 
@@ -153,6 +160,9 @@ func (s *slidingAggregation[K, A]) before(t int64) (last int64, ok bool) {
 }
 
 func (s *slidingAggregation[K, A]) exists(start int64) bool {
+	if s.skipped.OK && s.skipped.Value.first <= start && start <= s.skipped.Value.last {
+		return true // slide asks for no other window there than the one that findSliced has checked
+	}
 	return slices.ContainsFunc(s.found, func(w statestore.Row[A]) bool { return w.Start == start })
 }
 

@@ -150,7 +150,7 @@ func windowStore[K, A any](t *processor.Topology, name string, keys serde.Serde[
 	life = max(w.Retention, w.Needed) + 2*spec.LengthMs()
 	g, rows := plan.GraphOf(t), closingRows(name, keys.Suffix, o, doneAfter)
 	if maySlice(spec, o.Emit, updater) {
-		rows.Format, rows.Slices = plan.SliceRows, &plan.Slices{SizeMs: w.Size, AdvanceMs: advance, KeptMs: max(w.Retention, w.Needed)}
+		rows.Format, rows.Slices = plan.SliceRows, &plan.Slices{SizeMs: spec.LengthMs(), AdvanceMs: advance, KeptMs: max(w.Retention, w.Needed), Sliding: spec.IsSliding()}
 	}
 	merge := updater.Merge
 	def = &plan.Store{

@@ -115,7 +115,8 @@ func HasKeysInUTC(fingerprint string) bool { return strings.Contains(fingerprint
 // slicesPattern matches the end of the encodings of a store of slices, also within a fingerprint.
 var slicesPattern = regexp.MustCompile(`,slices1=\d+(\)?)$`)
 
-// InSlices returns the encodings of a window store, for rows that are slices of version 1. advance is in ms.
+// InSlices returns the encodings of a window store, for rows that are slices of version 1. advance is in ms, and
+// 0 for sliding windows.
 func InSlices(serdes string, advance int64) string {
 	return fmt.Sprintf("%s,slices1=%d", serdes, advance)
 }

@@ -37,8 +37,12 @@ var (
 	inRows   agg.Any[value, int64] = agg.Of(func() int64 { return 0 }, func(n int64, v value) int64 { return n + v.Value })
 )
 
-// overlapping are hopping windows with enough overlap for slices. The times are in ms.
-type overlapping struct{ size, advance, grace, retention int64 }
+// overlapping are windows with enough overlap for slices. The times are in ms. For sliding windows, advance is only the
+// usual time between records.
+type overlapping struct {
+	size, advance, grace, retention int64
+	sliding                         bool
+}
 
 func newOverlapping(rnd *rand.Rand) overlapping {
 	advance := []int64{1, 3, 1000, 7000}[rnd.IntN(4)] // with the longer ones, the input spans many segments
@@ -50,7 +54,11 @@ func newOverlapping(rnd *rand.Rand) overlapping {
 }
 
 func (h overlapping) table(t *processor.Topology, a agg.Any[value, int64], emit window.EmitMode) *ktable.KTable[window.Key[key], int64] {
-	return kstream.From(t, input).GroupByKey().Windowed(window.Hopping(ms(h.size), ms(h.advance)).Grace(ms(h.grace))).Emit(emit).
+	spec := window.Hopping(ms(h.size), ms(h.advance))
+	if h.sliding {
+		spec = window.Sliding(ms(h.size))
+	}
+	return kstream.From(t, input).GroupByKey().Windowed(spec.Grace(ms(h.grace))).Emit(emit).
 		Aggregate("windows", a, ktable.Retention(ms(h.retention)))
 }
 
@@ -86,39 +94,45 @@ func hasSlices(t *testing.T, top *processor.Topology) bool {
 	return strings.Contains(fmt.Sprintf("%#v", d), ",slices1=")
 }
 
-// The results have the same order, timestamps and headers, the same records are dropped, and the store shows the same.
 func TestSlicesCannotBeToldFromRowsPerWindow(t *testing.T) {
 	for _, seed := range testkit.Seeds(t, 30) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		h := newOverlapping(rnd)
-		if !hasSlices(t, h.topology(inSlices)) || hasSlices(t, h.topology(inRows)) {
-			t.Fatal("the test compares two stores of one kind")
-		}
-		rows, sliced := testdriver.New(t, h.topology(inRows)), testdriver.New(t, h.topology(inSlices))
-		same := func(when any, see func(*testdriver.Driver) any) {
-			t.Helper()
-			if want, got := fmt.Sprint(see(rows)), fmt.Sprint(see(sliced)); want != got {
-				t.Fatalf("seed %d, %+v, after %v:\nrows   %s\nslices %s", seed, h, when, want, got)
-			}
-		}
-		for i, e := range h.events(rnd, 200) {
-			r, dice, idle := e.record(), rnd.IntN(30), rnd.Int64N(h.size)
-			r.Headers = []processor.Header{{Key: "n", Value: fmt.Append(nil, i)}}
-			same(e, func(d *testdriver.Driver) any {
-				if d.Pipe(input, r); dice == 0 {
-					now, _ := d.StreamTime(input.Name())
-					d.AdvanceStreamTime(now + idle)
-				}
-				return []any{d.ReadAll(sums), d.Dropped()}
-			})
-			if dice < 4 {
-				same(e, func(d *testdriver.Driver) any {
-					return d.AllWindows(state.Window[key, int64]("windows", state.WindowOptions{}))
-				})
-			}
-		}
-		same("the end", func(d *testdriver.Driver) any { d.Finish(); return d.ReadAll(sums) })
+		h.compareKinds(t, seed, rnd, h.events(rnd, 200))
 	}
+}
+
+// compareKinds checks that with slices the results have the same order, timestamps and headers, the same records are
+// dropped, and the store shows the same.
+func (h overlapping) compareKinds(t *testing.T, seed uint64, rnd *rand.Rand, events []event) {
+	t.Helper()
+	if !hasSlices(t, h.topology(inSlices)) || hasSlices(t, h.topology(inRows)) {
+		t.Fatal("the test compares two stores of one kind")
+	}
+	rows, sliced := testdriver.New(t, h.topology(inRows)), testdriver.New(t, h.topology(inSlices))
+	same := func(when any, see func(*testdriver.Driver) any) {
+		t.Helper()
+		if want, got := fmt.Sprint(see(rows)), fmt.Sprint(see(sliced)); want != got {
+			t.Fatalf("seed %d, %+v, after %v:\nrows   %s\nslices %s", seed, h, when, want, got)
+		}
+	}
+	for i, e := range events {
+		r, dice, idle := e.record(), rnd.IntN(30), rnd.Int64N(h.size)
+		r.Headers = []processor.Header{{Key: "n", Value: fmt.Append(nil, i)}}
+		same(e, func(d *testdriver.Driver) any {
+			if d.Pipe(input, r); dice == 0 {
+				now, _ := d.StreamTime(input.Name())
+				d.AdvanceStreamTime(now + idle)
+			}
+			return []any{d.ReadAll(sums), d.Dropped()}
+		})
+		if dice < 4 {
+			same(e, func(d *testdriver.Driver) any {
+				return d.AllWindows(state.Window[key, int64]("windows", state.WindowOptions{}))
+			})
+		}
+	}
+	same("the end", func(d *testdriver.Driver) any { d.Finish(); return d.ReadAll(sums) })
 }
 
 // The application starts with a row per window, and changes to slices at a random record, with a crash.
@@ -284,5 +298,12 @@ func TestSlicesCanBeAddedToAStoreButNotRemoved(t *testing.T) {
 	}
 	if err := fate(h.topology(inSlices), overlapping{size: 100, advance: 2}.topology(inSlices)); err == nil {
 		t.Error("the advance of slices may change")
+	}
+	h.sliding = true
+	if err := fate(h.topology(inRows), h.topology(inSlices)); err != nil {
+		t.Errorf("from rows to slices of sliding windows: %v", err)
+	}
+	if err := fate(h.topology(inSlices), h.topology(inRows)); err == nil {
+		t.Error("sliding windows may go from slices to rows")
 	}
 }

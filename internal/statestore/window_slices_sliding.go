@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statestore
+
+import (
+	"math"
+
+	"github.com/millrace/millrace/internal/statestore/slab"
+)
+
+// Sliding windows start at any ms, so their slices have an advance of 1 ms. But a window exists only if it has a row of
+// its own, which has seq 0. A new window is a copy of the one before it, or starts empty. Two rules make it enough to
+// copy that row:
+//
+//   - A slice starts with a window and ends just before one. So a new window has the slices of the one before it.
+//   - Each record of a slice is also in the own row of the window after that slice.
+//
+// A window must not start empty at a time up to the timestamp of an earlier slice: see [WindowStore.Flatten].
+
+// Walk calls visit for the rows of key that start in [from, to], until it returns false. own is false for a slice.
+// Unlike Fetch, it costs little more than the rows that it visits. visit must not use the store.
+func (s *WindowStore[K, V]) Walk(key K, from, to int64, o Order, visit func(r Row[V], own bool) bool) error {
+	k, err := s.keys.encode(key)
+	if err = s.c.ready(err); err != nil {
+		return err
+	}
+	return s.c.walk(k, from, to, o, func(r slice, v slab.Ref, timestamp int64) bool {
+		return visit(Row[V]{Start: r.last, Value: *slab.As[V](v), Timestamp: timestamp}, r.seq == 0)
+	})
+}
+
+// TimestampOf returns the timestamp of a sliding window, given its own row.
+func (s *WindowStore[K, V]) TimestampOf(key K, own Row[V]) (int64, error) {
+	k, err := s.keys.encode(key)
+	return s.c.timestampOf(k, err, own.Start, own.Timestamp)
+}
+
+// AddToSlice merges v into the slice of the sliding windows that start from first to last. None of them may have been
+// released, and first is before last.
+func (s *WindowStore[K, V]) AddToSlice(key K, first, last int64, v V, timestamp int64) error {
+	k, err := s.keys.encode(key)
+	*slab.As[V](s.c.passed) = v
+	return s.c.addToSlice(k, err, s.c.sliceOf(first, last), timestamp)
+}
+
+// Flatten merges slices of sliding windows into the own rows of their windows, and deletes them. It takes the slices
+// whose timestamp is from or later, and whose first window starts at to or earlier. No result changes.
+func (s *WindowStore[K, V]) Flatten(key K, from, to int64) error {
+	k, err := s.keys.encode(key)
+	return s.c.flatten(k, err, from, to)
+}
+
+func (s *WindowCore) timestampOf(key []byte, err error, start, latest int64) (int64, error) {
+	if err := s.ready(err); err != nil || latest == start+s.slicing.size {
+		return latest, err
+	}
+	err = s.walk(key, start, s.slicing.lastFor(start), Backward, func(r slice, _ slab.Ref, timestamp int64) bool {
+		if r.seq == 0 {
+			return timestamp > latest // a slice before this row has no later record than the row
+		}
+		if s.slicing.first(r) <= start {
+			latest = max(latest, timestamp)
+		}
+		return true
+	})
+	return latest, err
+}
+
+// addToSlice adds s.passed.
+func (s *WindowCore) addToSlice(key []byte, err error, r slice, timestamp int64) error {
+	if err := s.ready(err); err != nil {
+		return err
+	}
+	old, since, ok, err := s.read(key, r)
+	if err != nil {
+		return err
+	}
+	if ok {
+		s.slicing.mergeInto(s.passed, old)
+		timestamp = max(timestamp, since)
+	} else {
+		s.sliced.note(key, r.last)
+		if st := s.stacks.byKey[string(key)]; st != nil {
+			st.expect(r)
+		}
+	}
+	return s.write(key, r, true, timestamp)
+}
+
+// write sets a row to s.passed, or removes it.
+func (s *WindowCore) write(key []byte, r slice, ok bool, timestamp int64) error {
+	s.keyBuf = s.rows.Append(s.keyBuf[:0], key, r.last, r.seq)
+	_, err := s.putRow(key, r.last, int64(r.seq), ok, timestamp)
+	return err
+}
+
+func (s *WindowCore) flatten(key []byte, err error, from, to int64) error {
+	if err := s.ready(err); err != nil {
+		return err
+	}
+	c := s.slicing
+	var taken []slice
+	err = s.walk(key, c.firstFor(from), c.lastFor(to), Forward, func(r slice, _ slab.Ref, timestamp int64) bool {
+		if r.seq != 0 && timestamp >= from && c.first(r) <= to {
+			taken = append(taken, r)
+		}
+		return true
+	})
+	for i := 0; err == nil && i < len(taken); i++ {
+		err = s.flattenSlice(key, taken[i])
+	}
+	return err
+}
+
+// flattenSlice merges first and then writes, so that a merge that panics changes nothing.
+func (s *WindowCore) flattenSlice(key []byte, of slice) error {
+	rows := s.newRows()
+	err := s.walk(key, s.slicing.first(of), of.last, Forward, func(r slice, v slab.Ref, timestamp int64) bool {
+		if r.seq == 0 {
+			row := rows.insert(rows.Len())
+			*row = cachedRow{time: r.last, timestamp: timestamp}
+			s.values.slab.Copy(row.value(), v)
+		}
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	v, timestamp, _, err := s.read(key, of)
+	for i := 0; err == nil && i < rows.Len(); i++ {
+		s.slicing.mergeInto(rows.at(i).value(), v)
+	}
+	for i := 0; err == nil && i < rows.Len(); i++ {
+		row := rows.at(i)
+		s.values.slab.Copy(s.passed, row.value())
+		err = s.write(key, slice{last: row.time}, true, max(row.timestamp, timestamp))
+	}
+	if err != nil {
+		return err
+	}
+	s.forgetStack(key)
+	return s.write(key, of, false, timestamp)
+}
+
+// slicedKeys has, for each key with slices of unreleased windows, the last of these windows. The windows of other keys
+// are released without a search for slices. It is nil until the first Release.
+type slicedKeys map[string]*int64
+
+func (m slicedKeys) note(key []byte, last int64) {
+	if known := m[string(key)]; known != nil {
+		*known = max(*known, last)
+	} else if m != nil {
+		m[string(key)] = new(last)
+	}
+}
+
+// findSlicedKeys builds s.sliced.
+func (s *WindowCore) findSlicedKeys() error {
+	found := slicedKeys{}
+	err := s.releaseScanned(s.scanWhere(s.clock.released+1, false), math.MaxInt64, func(key []byte, last, _ int64, _ slab.Ref, _ int64) error {
+		found.note(key, last)
+		return nil
+	})
+	if err == nil {
+		s.sliced = found
+	}
+	return err
+}
+
+// scanWhere scans either the own rows of windows or the slices, from a time on.
+func (s *WindowCore) scanWhere(from int64, own bool) *rowScan {
+	return s.openTimed(Forward, func(k *clock) (span, error) {
+		sp, err := s.span(k, bounds{}, from, math.MaxInt64)
+		inRange := sp.accept
+		sp.accept = func(row []byte) bool {
+			return len(row) < s.rows.Least() || (s.rows.Seq(row) == 0) == own && inRange(row)
+		}
+		return sp, err
+	})
+}
+
+// releaseSliding is release for a store of sliding windows with slices. The index has the own rows.
+func (s *WindowCore) releaseSliding(to int64, fn releaser) error {
+	if s.sliced == nil {
+		if err := s.findSlicedKeys(); err != nil {
+			return err
+		}
+	}
+	s.deepenStacks()
+	return s.releaseRows(to, func(key []byte, start, _ int64, v slab.Ref, timestamp int64) error {
+		switch last := s.sliced[string(key)]; {
+		case last == nil:
+		case start <= *last:
+			return s.releaseMerged(key, start, fn)
+		default:
+			delete(s.sliced, string(key))
+			s.forgetStack(key)
+		}
+		return fn(key, start, 0, v, timestamp)
+	})
+}
+
+// releaseMerged releases a sliding window whose key has slices.
+func (s *WindowCore) releaseMerged(key []byte, start int64, fn releaser) error {
+	st, err := s.stackAt(key, start)
+	if err != nil {
+		return err
+	}
+	v, timestamp, _, err := s.read(key, slice{last: start})
+	if err != nil {
+		return err
+	}
+	st.leave(start)
+	st.add(slice{last: start}, v, timestamp)
+	if err := st.enter(start, s.readerOf(key)); err != nil {
+		return err
+	}
+	err = st.result(start, s.takerOf(key, fn))
+	s.keepStack(key, st, s.stacksLimit())
+	return err
+}
