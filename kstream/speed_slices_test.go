@@ -45,7 +45,7 @@ func BenchmarkSliding(b *testing.B) {
 				in.GroupByKey().Windowed(window.Sliding(time.Duration(size) * time.Second).Grace(time.Minute)).Emit(window.OnClose).Count("n").
 					To(topic.Of[window.Key[int64], int64]("out"))
 			})
-			for s.keys, s.step, s.at = keys, 1000, size; s.at < 3*size+5000; {
+			for s.keys, s.step, s.at = keys, 1000, size; s.at < 2*size+5000; {
 				s.run(b, false)
 			}
 			for b.Loop() {

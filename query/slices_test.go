@@ -76,6 +76,45 @@ func TestAWatchOfSlicesYieldsWindows(t *testing.T) {
 	}
 }
 
+func TestAWatchOfSlidingWindowsYieldsOnlyWindowsThatExist(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	const size, begin, records = 1000, 100_000, 150
+	top := processor.NewTopology("sliding")
+	table := kstream.From(top, clicks).GroupByKey().Windowed(window.Sliding(size*time.Millisecond)).Emit(window.OnClose).Count("counts")
+	i := start(t, top, millrace.Config{Partitions: 1})
+	counts, want, got := query.Windows(i.App, table), map[int64]int64{}, map[int64]int64{}
+	for n := range int64(records) {
+		for of := range int64(records) {
+			for _, start := range []int64{begin + 10*of - size, begin + 10*of + 1} {
+				if at := begin + 10*n; start <= at && at <= start+size {
+					want[start]++
+				}
+			}
+		}
+	}
+	partition, offset := i.put(t, clicks, "user", "p", begin)
+	for c, err := range counts.Watch(ctx, opt.None[string](), opt.None[string](), time.UnixMilli(0), time.UnixMilli(2*begin), query.After("clicks", partition, offset)) {
+		if err != nil {
+			t.Fatalf("%v (-want +got):\n%s", err, cmp.Diff(want, got))
+		}
+		for n := int64(1); len(got) == 0 && n < records; n++ {
+			i.put(t, clicks, "user", "p", begin+10*n)
+		}
+		if c.Value < got[c.Key.Start] || c.Value > want[c.Key.Start] || c.Deleted {
+			t.Fatalf("got %+v after %d, want up to %d", c, got[c.Key.Start], want[c.Key.Start])
+		}
+		if got[c.Key.Start] = c.Value; maps.Equal(got, want) {
+			break
+		}
+	}
+	for at, n := range map[int64]int64{begin + 1: want[begin+1], begin + 2: 0} {
+		if got, ok, err := counts.Get(ctx, "user", time.UnixMilli(at)); got != n || ok != (n > 0) || err != nil {
+			t.Errorf("Get(%d) = %d, %v, %v, want %d", at, got, ok, err, n)
+		}
+	}
+}
+
 func TestAStoreTakesSlicesAndThenRejectsAProgramThatWouldMisreadThem(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -63,6 +63,17 @@ func TestResultsAreThoseOfARunWithoutTheChange(t *testing.T) {
 	}
 }
 
+func TestSlicesOfSlidingWindowsMoveWithTheirKeys(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, bundled(t), 2)
+	s.sliding = true
+	s.send(1500)
+	s.must(s.run())
+	s.rescale(s.options(4))
+	s.send(100)
+	s.check()
+}
+
 func TestARescaleGoesOnAfterAStopAtEachStep(t *testing.T) {
 	for _, c := range []struct {
 		from, to int32

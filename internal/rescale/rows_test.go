@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"testing"
 
 	"github.com/millrace/millrace/internal/engine/layout"
@@ -60,6 +61,25 @@ func TestTheClockOfTwoPartitionsLetsNoRowExpire(t *testing.T) {
 	}
 	if err, want := m.finish(), (clock{50, 80, 9}).record(); err != nil || len(*written) != 1 || !bytes.Equal((*written)[0].Value, want.Value) {
 		t.Errorf("written: %v, %v, want %v", *written, err, want)
+	}
+}
+
+// The changelog may have lost some slices of a window that has expired.
+func TestSlidingWindowsThatHadExpiredDoNotComeBack(t *testing.T) {
+	m, written := twoToOne(plan.SliceRows)
+	m.store.Rows.Slices = &plan.Slices{SizeMs: 101, AdvanceMs: 1, KeptMs: 200, Sliding: true}
+	m.begin(m.hash.Of([]byte("k"), 2))
+	m.gone = 500
+	var rows []plan.Raw
+	for _, r := range [][2]uint32{{500, 0}, {500, 40}, {501, 0}, {530, 40}} { // start and seq
+		e := binary.BigEndian
+		rows = append(rows, plan.Raw{Key: e.AppendUint32(e.AppendUint64([]byte("k"), uint64(r[0])), r[1]), Value: []byte{1}})
+		if err := m.move(&rows[len(rows)-1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !reflect.DeepEqual(*written, rows[2:]) {
+		t.Errorf("written: %v, want %v", *written, rows[2:])
 	}
 }
 

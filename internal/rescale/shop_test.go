@@ -44,6 +44,8 @@ type shop struct {
 	begin  int64     // the time of the first record
 	sent   int
 	ownKey string // of the list store, if it is not the record's
+	// sliding adds sliding windows with slices. A new task that inherits from several old ones may emit them twice.
+	sliding bool
 
 	mu      sync.Mutex
 	results map[string][]int64 // by step and key
@@ -115,6 +117,12 @@ func (s *shop) topology() *processor.Topology {
 		Foreach(func(r processor.Record[window.Key[string], opt.V[int64]]) {
 			s.note(r.Value.Value, "hop", r.Key.Key, r.Key.Start-s.begin)
 		})
+	if s.sliding {
+		kstream.FromTable(orders.GroupByKey().Windowed(window.Sliding(5 * time.Minute)).Emit(window.OnClose).Count("sliding")).
+			Foreach(func(r processor.Record[window.Key[string], opt.V[int64]]) {
+				s.note(r.Value.Value, "slide", r.Key.Key, r.Key.Start-s.begin)
+			})
+	}
 	orders.Join("paid", payments, window.Within(20*time.Second), func(o, p int64) int64 { return o*10_000 + p }).Foreach(keep("paid"))
 	lists := processor.AddStore(t, state.List[string, int64]("lists"))
 	orders.Process("list", func(pc *processor.Context[string, int64], r record) error {
@@ -240,6 +248,7 @@ func (s *shop) finish() map[string][]int64 {
 func (s *shop) check() {
 	s.t.Helper()
 	plain := newShop(s.t, bundled(s.t), 1)
+	plain.sliding = s.sliding
 	plain.send(s.sent)
 	want, got := plain.finish(), s.finish()
 	if len(want) < 4*customers+13 {

@@ -35,6 +35,10 @@ func (s *WindowStore[K, V]) AppendRows(dst []Row[V], key K, from, to int64) ([]R
 func (s *WindowStore[K, V]) AppendFirstRows(dst []Row[V], key K, from, to int64) (_ []Row[V], end int64, _ error) {
 	k, err := s.keys.encode(key)
 	list, end, err := s.c.firstRows(k, err, from, to)
+	return appendRows(dst, list), end, err
+}
+
+func appendRows[V any](dst []Row[V], list rowList) []Row[V] {
 	rows, had := slab.Elements[typedRow[V]](list.Slice), len(dst)
 	dst = slices.Grow(dst, len(rows))[:had+len(rows)]
 	for i := range rows {
@@ -43,7 +47,7 @@ func (s *WindowStore[K, V]) AppendFirstRows(dst []Row[V], key K, from, to int64)
 		r, row := &rows[i], &dst[had+i]
 		row.Start, row.End, row.Value, row.Timestamp = r.head.time, 0, r.value, r.head.timestamp
 	}
-	return dst, end, err
+	return dst
 }
 
 // FetchAll scans the rows of all keys whose start is in [from, to], in the order of the backing store: by segment,

@@ -29,6 +29,14 @@ func (s *WindowStore[K, V]) Walk(key K, from, to int64, o Order, visit func(r Ro
 	})
 }
 
+// AppendFewRows is AppendRows for rows that are fewer than limit, are no slices, and fit in the key cache. If they are
+// not, it appends nothing and returns false.
+func (s *WindowStore[K, V]) AppendFewRows(dst []Row[V], key K, from, to int64, limit int) (_ []Row[V], ok bool, _ error) {
+	k, err := s.keys.encode(key)
+	list, ok, err := s.c.fewOwnRows(k, err, from, to, limit)
+	return appendRows(dst, list), ok, err
+}
+
 // TimestampOf returns the timestamp of a sliding window, given its own row.
 func (s *WindowStore[K, V]) TimestampOf(key K, own Row[V]) (int64, error) {
 	k, err := s.keys.encode(key)
@@ -48,6 +56,25 @@ func (s *WindowStore[K, V]) AddToSlice(key K, first, last int64, v V, timestamp 
 func (s *WindowStore[K, V]) Flatten(key K, from, to int64) error {
 	k, err := s.keys.encode(key)
 	return s.c.flatten(k, err, from, to)
+}
+
+func (s *WindowCore) fewOwnRows(key []byte, err error, from, to int64, limit int) (_ rowList, ok bool, _ error) {
+	if err := s.ready(err); err != nil {
+		return rowList{}, false, err
+	}
+	if from, to, ok = s.clock.live(from, to); !ok {
+		return rowList{}, true, nil
+	}
+	rows, since, err := s.newestRows(key, from, to)
+	if err != nil || from <= since || rows.Len() >= limit {
+		return rowList{}, false, err
+	}
+	for i := range rows.Len() {
+		if rows.at(i).rest != 0 {
+			return rowList{}, false, nil
+		}
+	}
+	return rows, true, nil
 }
 
 func (s *WindowCore) timestampOf(key []byte, err error, start, latest int64) (int64, error) {

@@ -23,8 +23,9 @@ type startRange struct{ first, last int64 }
 
 // findSliced is find for a store of slices, and for a record at t. It omits the windows of s.skipped. The windows from
 // the start open on have not closed.
-func (s *slidingAggregation[K, A]) findSliced(key K, t, open int64) error {
-	if few, err := s.findFew(key, t); few || err != nil {
+func (s *slidingAggregation[K, A]) findSliced(key K, t, open int64) (err error) {
+	var few bool
+	if s.found, few, err = s.store.AppendFewRows(s.found[:0], key, max(0, t-2*s.size), t+s.size, fewWindows); few || err != nil {
 		return err
 	}
 	if t < s.size {
@@ -48,18 +49,6 @@ func (s *slidingAggregation[K, A]) findSliced(key K, t, open int64) error {
 		}
 	}
 	return s.findBetween(key, startRange{max(t-s.size+1, open), last.Value.Start - 1}, minOverlapToSlice)
-}
-
-// findFew finds all windows around t, unless they are many or have slices.
-func (s *slidingAggregation[K, A]) findFew(key K, t int64) (few bool, _ error) {
-	s.found, few = s.found[:0], true
-	err := s.store.Walk(key, max(0, t-2*s.size), t+s.size, statestore.Backward, func(w statestore.Row[A], own bool) bool {
-		s.found = append(s.found, w)
-		few = own && len(s.found) < fewWindows
-		return few
-	})
-	slices.Reverse(s.found)
-	return few, err
 }
 
 // findFlattened finds all windows that contain t, after [statestore.WindowStore.Flatten].
