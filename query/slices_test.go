@@ -81,7 +81,7 @@ func TestAWatchOfSlidingWindowsYieldsOnlyWindowsThatExist(t *testing.T) {
 	defer cancel()
 	const size, begin, records = 1000, 100_000, 150
 	top := processor.NewTopology("sliding")
-	table := kstream.From(top, clicks).GroupByKey().Windowed(window.Sliding(size*time.Millisecond)).Emit(window.OnClose).Count("counts")
+	table := kstream.From(top, clicks).GroupByKey().Windowed(window.Sliding(size * time.Millisecond)).Emit(window.OnClose).Count("counts")
 	i := start(t, top, millrace.Config{Partitions: 1})
 	counts, want, got := query.Windows(i.App, table), map[int64]int64{}, map[int64]int64{}
 	for n := range int64(records) {

@@ -15,7 +15,7 @@ import (
 //   - A slice starts with a window and ends just before one. So a new window has the slices of the one before it.
 //   - Each record of a slice is also in the own row of the window after that slice.
 //
-// A window must not start empty at a time up to the timestamp of an earlier slice: see [WindowStore.Flatten].
+// A window that starts empty could break these rules: see [WindowStore.Flatten].
 
 // Walk calls visit for the rows of key that start in [from, to], until it returns false. own is false for a slice.
 // Unlike Fetch, it costs little more than the rows that it visits. visit must not use the store.
@@ -51,11 +51,11 @@ func (s *WindowStore[K, V]) AddToSlice(key K, first, last int64, v V, timestamp 
 	return s.c.addToSlice(k, err, s.c.sliceOf(first, last), timestamp)
 }
 
-// Flatten merges slices of sliding windows into the own rows of their windows, and deletes them. It takes the slices
-// whose timestamp is from or later, and whose first window starts at to or earlier. No result changes.
-func (s *WindowStore[K, V]) Flatten(key K, from, to int64) error {
+// Flatten prepares for a sliding window that starts empty. It merges the slices that begin before that start and have a
+// record from then on into the own rows of their windows, and deletes them. No result changes.
+func (s *WindowStore[K, V]) Flatten(key K, start int64) error {
 	k, err := s.keys.encode(key)
-	return s.c.flatten(k, err, from, to)
+	return s.c.flatten(k, err, start)
 }
 
 func (s *WindowCore) fewOwnRows(key []byte, err error, from, to int64, limit int) (_ rowList, ok bool, _ error) {
@@ -121,14 +121,14 @@ func (s *WindowCore) write(key []byte, r slice, ok bool, timestamp int64) error 
 	return err
 }
 
-func (s *WindowCore) flatten(key []byte, err error, from, to int64) error {
+func (s *WindowCore) flatten(key []byte, err error, start int64) error {
 	if err := s.ready(err); err != nil {
 		return err
 	}
 	c := s.slicing
 	var taken []slice
-	err = s.walk(key, c.firstFor(from), c.lastFor(to), Forward, func(r slice, _ slab.Ref, timestamp int64) bool {
-		if r.seq != 0 && timestamp >= from && c.first(r) <= to {
+	err = s.walk(key, c.firstFor(start), c.lastFor(start), Forward, func(r slice, _ slab.Ref, timestamp int64) bool {
+		if r.seq != 0 && timestamp >= start && c.first(r) < start {
 			taken = append(taken, r)
 		}
 		return true

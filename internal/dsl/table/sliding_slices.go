@@ -29,33 +29,36 @@ func (s *slidingAggregation[K, A]) findSliced(key K, t, open int64) (err error) 
 		return err
 	}
 	if t < s.size {
-		return s.findFlattened(key, t, 0, t+1)
+		return s.findAll(key, t)
 	}
 	last, err := s.findEnds(key, t)
 	if err != nil || !last.OK {
 		return err
 	}
 	if before, ok := s.before(t); ok && before+1 >= max(t-s.size, open) && before < last.Value.Timestamp {
-		// The window after the previous record must exist, or it would start empty amid the slices.
-		exists := false
-		if err := s.store.Walk(key, before+1, before+1, statestore.Forward, func(_ statestore.Row[A], own bool) bool {
-			exists = own
-			return false
-		}); err != nil {
+		// If the window after the previous record is missing, it will start empty, so no slice may count for it.
+		if exists, err := s.isStored(key, before+1); err != nil {
 			return err
-		}
-		if !exists {
-			return s.findFlattened(key, t, before+1, before+1)
+		} else if !exists {
+			if err := s.store.Flatten(key, before+1); err != nil {
+				return err
+			}
+			return s.findAll(key, t)
 		}
 	}
 	return s.findBetween(key, startRange{max(t-s.size+1, open), last.Value.Start - 1}, minOverlapToSlice)
 }
 
-// findFlattened finds all windows that contain t, after [statestore.WindowStore.Flatten].
-func (s *slidingAggregation[K, A]) findFlattened(key K, t, from, to int64) error {
-	if err := s.store.Flatten(key, from, to); err != nil {
-		return err
-	}
+func (s *slidingAggregation[K, A]) isStored(key K, start int64) (exists bool, _ error) {
+	err := s.store.Walk(key, start, start, statestore.Forward, func(_ statestore.Row[A], own bool) bool {
+		exists = own // the own row comes first
+		return false
+	})
+	return exists, err
+}
+
+// findAll is findSliced without skipping.
+func (s *slidingAggregation[K, A]) findAll(key K, t int64) error {
 	last, err := s.findEnds(key, t)
 	if err != nil || !last.OK {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/testkit/crashsim"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
+	"github.com/millrace/millrace/window"
 )
 
 // newSliding returns sliding windows that hold up to some hundred records of [overlapping.bursts].
@@ -53,6 +54,28 @@ func TestSlicesOfSlidingWindowsCannotBeToldFromRowsPerWindow(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		h := newSliding(rnd)
 		h.compareKinds(t, seed, rnd, h.bursts(rnd, 400))
+	}
+}
+
+// The late records at 1010 and 1020 leave no window at 1011. The record at 1095 creates it, without the record at 1105,
+// whose slice spans that start.
+func TestASlidingWindowThatStartsEmptyHasNoSlices(t *testing.T) {
+	events := []event{{"a", 1, 990}, {"a", 2, 1000}, {"b", 1, 1100}, {"a", 4, 1010}, {"b", 1, 1143}, {"a", 8, 1020}}
+	for at := int64(1112); at < 1143; at++ {
+		events = append(events, event{"a", 1000, at})
+	}
+	events = append(events, event{"a", 16, 1106}, event{"a", 32, 1105}, event{"a", 64, 1095})
+	var all [2][]processor.Record[window.Key[key], int64]
+	for i, a := range []agg.Any[value, int64]{inRows, inSlices} {
+		d := testdriver.New(t, overlapping{sliding: true, size: 100, grace: 50}.topology(a))
+		for _, e := range events {
+			d.Pipe(input, e.record())
+		}
+		d.Finish()
+		all[i] = d.ReadAll(sums)
+	}
+	if diff := cmp.Diff(fmt.Sprint(all[0]), fmt.Sprint(all[1])); diff != "" || len(all[0]) < 60 {
+		t.Errorf("%d results (-rows +slices):\n%s", len(all[0]), diff)
 	}
 }
 
