@@ -38,7 +38,7 @@ func BenchmarkOverlap(b *testing.B) {
 // given number of a key's records. The time is that of a record and its two results.
 func BenchmarkSliding(b *testing.B) {
 	const keys = 10
-	for _, records := range []int64{1, 2, 10, 30, 100, 1000, 10_000} {
+	for _, records := range []int64{1, 2, 10, 30, 100, 1000, 3000, 10_000} {
 		b.Run(fmt.Sprintf("records=%d", records), func(b *testing.B) {
 			size := keys*records - keys/2
 			s := newSpeedTask(b, func(in, _ *kstream.KStream[int64, int64]) {
