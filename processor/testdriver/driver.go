@@ -25,7 +25,6 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/topic"
 )
 
 // TB is the part of *testing.T and *testing.B that the driver uses.
@@ -210,55 +209,10 @@ func commit(t *task.Task) error {
 	return t.Commit(sealed, func(statestore.Core) statestore.Header { return statestore.Header{} })
 }
 
-// ReadBytes returns the next record of a topic in encoded form, or false if there is none. All Read methods share one
-// position per topic, so each record is returned once.
-func (d *Driver) ReadBytes(out string) (processor.Record[[]byte, []byte], bool) {
-	d.tb.Helper()
-	d.pause()
-	l := d.log(out)
-	if l.read == len(l.records) {
-		return processor.Record[[]byte, []byte]{}, false
-	}
-	r := l.records[l.read]
-	l.read++
-	return processor.Record[[]byte, []byte]{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp, Headers: r.Headers}, true
-}
-
-// Read returns the next record of a topic, or false if there is none. A null that K or V cannot represent ends the
-// test. To read tombstones, use a topic with opt.V values.
-func (d *Driver) Read[K, V any](out topic.Topic[K, V]) (r processor.Record[K, V], ok bool) {
-	d.tb.Helper()
-	b, ok := d.ReadBytes(out.Name())
-	if !ok {
-		return r, false
-	}
-	keys, values := out.KeySerde(), out.ValueSerde()
-	if b.Key == nil && !keys.Nullable() || b.Value == nil && !values.Nullable() {
-		d.tb.Fatalf("read %q: got a null: use a topic of opt.V to read nulls", out.Name())
-	}
-	var err error
-	r.Timestamp, r.Headers = b.Timestamp, b.Headers
-	r.Key, err = keys.Decode(b.Key)
-	d.check("decode a key of "+out.Name(), err)
-	r.Value, err = values.Decode(b.Value)
-	d.check("decode a value of "+out.Name(), err)
-	return r, true
-}
-
-// ReadAll returns all unread records of a topic.
-func (d *Driver) ReadAll[K, V any](out topic.Topic[K, V]) []processor.Record[K, V] {
-	d.tb.Helper()
-	var all []processor.Record[K, V]
-	for r, ok := d.Read(out); ok; r, ok = d.Read(out) {
-		all = append(all, r)
-	}
-	return all
-}
-
 // Dropped returns the number of records that operators have dropped, by reason.
 func (d *Driver) Dropped() map[string]int64 {
 	d.tb.Helper()
-	d.pause()
+	d.check("pause", d.pause())
 	sums := map[string]int64{}
 	for _, t := range d.tasks {
 		for drop, n := range t.Drops().ByOperator() {

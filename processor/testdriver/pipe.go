@@ -15,8 +15,8 @@ import (
 // Pipe writes a record to an input topic and processes it and all records derived from it, including those that pass
 // through repartition topics. A failure ends the test.
 func (d *Driver) Pipe[K, V any](in topic.Topic[K, V], r processor.Record[K, V]) {
-	d.tb.Helper()
 	if err := d.TryPipe(in, r); err != nil {
+		d.tb.Helper()
 		d.tb.Fatalf("pipe a record into %q: %v", in.Name(), err)
 	}
 }

@@ -102,8 +102,8 @@ func storesOf[S statestore.Store](d *Driver, name string) (stores []S) {
 
 // cores returns the partitions of a store. It ends the test if there is no such store.
 func (d *Driver) cores(name string) (cores []statestore.Core) {
-	d.pause()
 	d.tb.Helper()
+	d.check("pause", d.pause())
 	for _, t := range d.tasks {
 		if core := t.Store(name); core != nil {
 			cores = append(cores, core)

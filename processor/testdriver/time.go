@@ -27,7 +27,7 @@ func (d *Driver) AdvanceWallClock(by time.Duration) {
 		d.check("punctuate", d.drain())
 	}
 	if by.Milliseconds() >= plan.PauseMs {
-		d.pause()
+		d.check("pause", d.pause())
 	}
 }
 
@@ -77,18 +77,17 @@ func (d *Driver) Finish() {
 
 // pause simulates a pause in the input, as when a test inspects results. Operators that match patterns (package cep)
 // then stop waiting for out-of-order events.
-func (d *Driver) pause() {
-	d.tb.Helper()
+func (d *Driver) pause() error {
 	for len(d.backlog) == 0 {
 		i := slices.IndexFunc(d.tasks, (*task.Task).WaitsForPause)
 		if i < 0 {
-			return
+			break
 		}
 		if err := cmp.Or(d.tasks[i].Pause(), d.drain()); err != nil {
-			d.check("pause", err)
-			return
+			return err
 		}
 	}
+	return nil
 }
 
 // settle commits until no operator emits anything more.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -20,6 +21,17 @@ func TestThePublicSerdeHasTheFieldsOfTheInternalOne(t *testing.T) {
 		if a, b := public.Field(i), internal.Field(i); a.Name != b.Name || a.Type != b.Type {
 			t.Errorf("field %d is %s %v in %v, and %s %v in %v", i, a.Name, a.Type, public, b.Name, b.Type, internal)
 		}
+	}
+}
+
+// The test driver restores the serdes of a topic for each record.
+func TestRestoreAllocatesOnlyTheTwoSerdes(t *testing.T) {
+	if testkit.Race() {
+		t.Skip("the race detector allocates")
+	}
+	u := serdeconv.Erase(serde.String)
+	if n := testing.AllocsPerRun(100, func() { serdeconv.Restore[string](u) }); n > 2 {
+		t.Errorf("Restore allocates %v times, want at most 2", n)
 	}
 }
 

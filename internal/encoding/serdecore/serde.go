@@ -36,13 +36,12 @@ type Pointer interface{ extras() *Extras }
 func (e *Extras) extras() *Extras { return e }
 
 // Convert copies src to dst, which has the same type argument. Go has no conversion between the two struct types.
+// They have the same fields in the same order, and the last one is the Extras.
 func Convert(dst, src Pointer) {
 	*dst.extras() = *src.extras()
-	to := reflect.ValueOf(dst).Elem()
-	for field, value := range reflect.ValueOf(src).Elem().Fields() {
-		if !field.Anonymous {
-			to.FieldByName(field.Name).Set(value)
-		}
+	to, from := reflect.ValueOf(dst).Elem(), reflect.ValueOf(src).Elem()
+	for i := range from.NumField() - 1 {
+		to.Field(i).Set(from.Field(i))
 	}
 }
 
