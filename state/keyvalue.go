@@ -93,8 +93,8 @@ func (s *KeyValueStore[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	return (*Scan[K, V])((*statestore.KeyValueStore[K, V])(s).Range(from, to, statestore.Order(o)))
 }
 
-// First is like Range, but returns at most n rows. Use it if you often read the head of a long queue. Range is slow
-// there, because it begins by copying all keys between its bounds that have changed since the last commit.
+// First is like Range, but returns at most n rows. It is cheaper than a Range that ends early if the loop changes keys
+// that lie ahead of the scan: Range then copies all its keys that have changed since the last commit.
 func (s *KeyValueStore[K, V]) First(n int, from, to opt.V[K], o Order) *Scan[K, V] {
 	return (*Scan[K, V])((*statestore.KeyValueStore[K, V])(s).First(n, from, to, statestore.Order(o)))
 }

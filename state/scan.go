@@ -17,8 +17,8 @@ const (
 	Backward Order = true  // descending
 )
 
-// A Scan iterates over a snapshot of the rows of a [KeyValueStore]. It is not safe for concurrent use. Close it, unless you read
-// it to its end: an open scan keeps a store on disk from closing.
+// A Scan iterates over a snapshot of the rows of a [KeyValueStore]. Like the store, use it only from the operator's functions.
+// Close it, unless you read it to its end: an open scan keeps a store on disk from closing.
 //
 //	sc := store.All(state.Forward)
 //	defer sc.Close()

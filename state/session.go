@@ -30,6 +30,7 @@ func Session[K, V any](name string, o SessionOptions) Sessions[K, V] {
 		func(keys, values serdecore.Untyped, base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			s := statestore.OpenSession(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values),
 				statestore.SessionOptions{Gap: o.Gap, Retention: o.Retention}, base, opt)
+			s.ExpectScans()
 			return statestore.Bind(s, (*SessionStore[K, V])(s))
 		})}
 }

@@ -16,7 +16,8 @@
 //
 // # Rules for all stores
 //
-//   - Use a store only from the functions of the operator that obtained it. It is not safe for concurrent use.
+//   - Use a store and its scans only from the functions of the operator that obtained it. They are not safe for
+//     concurrent use.
 //   - Keys are equal if their encodings are equal.
 //   - A store keeps the values that it is given, and returns them without copying. Do not modify the slices, maps or pointers
 //     in a value after you have stored or read it: modify a copy.

@@ -42,6 +42,7 @@ func Window[K, V any](name string, o WindowOptions) Windows[K, V] {
 	return Windows[K, V]{define(name, statestore.TypeOf[K](), statestore.TypeOf[V](),
 		func(keys, values serdecore.Untyped, base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			s := statestore.OpenWindow(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), o.internal(), base, opt)
+			s.ExpectScans()
 			return statestore.Bind(s, (*WindowStore[K, V])(s))
 		})}
 }

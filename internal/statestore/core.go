@@ -74,6 +74,8 @@ type core struct {
 	dirtyBytes     int64             // memory of these entries
 	journal        journal           // in a window store with duplicates, holds new rows in place of dirty entries
 	order          dirtyOrder        // sorts the dirty entries or the journal for scans
+	snapshots      []*snapshot       // of the open scans that have yet to copy dirty rows
+	expectsScans   bool              // see [KeyValueStore.ExpectScans]
 	keyCache       *keyRowCache      // nil if the store has no key cache
 	live           *liveRows         // an in-memory copy of all rows, for fast scans (core_live.go); usually nil
 	encodings      map[string][]byte // with -tags invariants: the encoding of each value when it was set
@@ -158,6 +160,9 @@ func (s *core) cellIfAny() (*entry, error) {
 // cellToSet returns the entry of keyBuf, for a caller that sets it without reading it. It duplicates the fast path of
 // the method cell, to save a call.
 func (s *core) cellToSet() (*entry, error) {
+	if len(s.snapshots) > 0 {
+		s.beforeChange(s.keyBuf)
+	}
 	if w := &s.prefetching; w.nextSet < uint(len(w.found)) {
 		index := w.found[w.nextSet] - 1
 		if w.nextSet++; int64(index) < int64(s.young.n) {

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/statestore/slab"
 )
 
-// An ordinary scan steps over every deleted key between its bounds, and begins by copying the latest changes in that
-// range. In a store that is used as a queue, a scan may soon visit a thousand times as many keys as it returns. Once
+// An ordinary scan steps over every deleted key between its bounds, and copies the latest changes in that range ahead of
+// use. In a store that is used as a queue, a scan may soon visit a thousand times as many keys as it returns. Once
 // scans have wasted enough work, a key-value store copies all its live rows, which are those that are not deleted, into
 // a tree in memory, if they fit. Scans then read only the tree. The store drops the tree when maintaining it has cost
 // more than the scans have saved.
@@ -32,10 +32,9 @@ const minWasteLimit, maxWasteLimit = 1 << 12, 1 << 26
 
 // A scanWaste counts the work that scans have wasted since the last try to build the tree.
 type scanWaste struct {
-	counts bool         // if false, the store never builds the tree
-	keys   atomic.Int64 // keys that scans have skipped or copied needlessly; updated when a scan ends
-	scans  int64
-	limit  int64
+	keys  atomic.Int64 // keys that scans have skipped or copied needlessly; updated when a scan ends
+	scans int64
+	limit int64
 }
 
 // take returns the total waste and its average per scan, and resets the count. ok is false while the waste is below the
@@ -111,7 +110,7 @@ func (s *core) liveBytes() int64 {
 
 // openRange opens a scan of a key-value store.
 func (s *core) openRange(sp span, o Order) *rowScan {
-	if !s.waste.counts {
+	if !s.expectsScans {
 		return s.openScan(sp, o)
 	}
 	if s.live == nil {

@@ -139,7 +139,7 @@ func TestScansOfAQueueStopCopyingTheRowsBehindItsHead(t *testing.T) {
 	for i := range 500 {
 		b.put(fmt.Sprint(i), "v")
 	}
-	for range 100 {
+	for range 300 {
 		sc := b.All(Forward)
 		sc.Next()
 		b.must(sc.Close())

@@ -12,9 +12,10 @@ type cursor struct {
 	key []byte // valid until the merge moves on
 	age int    // if two cursors have the same key, the lower age wins
 
-	buffer  *records // nil for the backing store
-	at, end int      // positions in the buffer: at moves toward end, which is exclusive
-	base    Iterator // nil for a write buffer
+	buffer  *records  // nil for the backing store
+	at, end int       // positions in the buffer: at moves toward end, which is exclusive
+	base    Iterator  // nil for a write buffer
+	pages   *snapshot // if not nil, buffer is its current page
 }
 
 // next moves to the next entry, and reports whether there is one.
@@ -32,7 +33,12 @@ func (c *cursor) next() (bool, error) {
 		c.at--
 	}
 	if c.at == c.end {
-		return false, nil
+		if c.pages == nil || !c.pages.turn() {
+			return false, nil
+		}
+		if c.at, c.end = 0, len(c.buffer.recs); c.pages.order == Backward {
+			c.at, c.end = c.end-1, -1
+		}
 	}
 	c.key = c.buffer.key(c.at)
 	return true, nil

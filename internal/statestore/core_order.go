@@ -4,10 +4,8 @@ package statestore
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 
-	"github.com/millrace/millrace/internal/statestore/slab"
 	"github.com/millrace/millrace/internal/sys/keysort"
 )
 
@@ -98,7 +96,8 @@ func (s *core) dirtyKeys(r keyRange, sp *span, order Order) []dirtyKey {
 		}
 	})
 	switch found := len(keys) - sorted; {
-	case sp.maxRows > 0 && found > max(sp.maxRows, unsorted/4): // the tree avoids copying keys that the scan does not reach
+	case sp.maxRows > 0 && found > max(sp.maxRows, unsorted/4), // the tree avoids copying keys that the scan does not reach
+		found > 0 && sorted > 4*unsorted: // inserting the new keys costs less than sorting all keys again
 		s.sortDirty()
 		keys, _ = s.sortedKeys(whole, sp, order)
 	case found > 0:
@@ -120,7 +119,7 @@ func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRan
 			return order == Backward && bytes.Equal(d.key, r.upper)
 		}
 		keys = append(keys, d)
-		if sp.maxRows > 0 && s.young.at(s.dirty[d.pos]).OK && (sp.accept == nil || sp.accept(d.key)) {
+		if sp.maxRows > 0 && (s.journal.len() > 0 || s.young.at(s.dirty[d.pos]).OK) && (sp.accept == nil || sp.accept(d.key)) {
 			rows++
 		}
 		return rows == 0 || rows < sp.maxRows
@@ -138,43 +137,4 @@ func (s *core) sortedKeys(r keyRange, sp *span, order Order) ([]dirtyKey, keyRan
 		r.lower = keys[len(keys)-1].key
 	}
 	return keys, r
-}
-
-// A snapshot is a copy of dirty keys and their values, made when a scan began.
-type snapshot struct {
-	records // in key order, with empty values
-	values  slab.Slice
-}
-
-// snapshot copies the dirty keys and values in r, which is one range of sp. It returns nil if there are none.
-func (s *core) snapshot(r keyRange, sp *span, o Order) *snapshot {
-	if sp.unchanged {
-		return nil
-	}
-	keys, size := s.dirtyKeys(r, sp, o), 0
-	if len(keys) == 0 {
-		return nil
-	}
-	if s.order.found = keys; o == Backward {
-		slices.Reverse(keys)
-	}
-	for _, d := range keys {
-		size += len(d.key) + stampLen
-	}
-	recs, data, values := make([]bufferRec, len(keys)), make([]byte, 0, size), s.values.slab.Make(len(keys))
-	for i, d := range keys {
-		recs[i] = bufferRec{off: len(data), klen: uint32(len(d.key))}
-		var timestamp int64
-		if j := &s.journal; j.len() > 0 {
-			s.values.slab.Copy(values.At(i), j.values.At(d.pos))
-			timestamp = j.rows.stamp(d.pos)
-		} else if e := s.young.at(s.dirty[d.pos]); e.OK {
-			s.values.slab.Copy(values.At(i), e.lend())
-			timestamp = e.Timestamp
-		} else {
-			recs[i].vlen = tombstone
-		}
-		data = binary.BigEndian.AppendUint64(append(data, d.key...), uint64(timestamp)) // Seal reuses the memory of keys
-	}
-	return &snapshot{records{recs, data}, values}
 }

@@ -136,7 +136,8 @@ func (s *core) openScanOf(buffers []*WriteBuffer, sp span, o Order) *rowScan {
 		p, base := &sc.parts[i], s.base
 		p.order = sp.direction(r, o)
 		if p.open = s.snapshot(r, &sp, p.order); p.open != nil {
-			p.addBuffer(&p.open.records, 0, p.open.values.Len(), len(buffers)+1)
+			p.addBuffer(&p.open.records, 0, len(p.open.recs), len(buffers)+1)
+			p.cursors[0].pages = p.open
 		}
 		if sp.unwritten || s.beyondBase(r.lower) {
 			base = nil
@@ -331,7 +332,11 @@ func (sc *rowScan) close() error {
 func (sc *rowScan) closePart(p *part) error {
 	wasted := p.removed
 	if p.open != nil {
-		wasted += max(p.open.values.Len()-sc.returned, 0)
+		wasted += max(p.open.copied-sc.returned, 0)
+		if p.open.uncopied { // the scan has ended early, so its opening is most of its cost
+			wasted += costOfOpening
+		}
+		p.open.close()
 	}
 	if sc.waste != nil && wasted > 0 {
 		sc.waste.Add(int64(wasted))

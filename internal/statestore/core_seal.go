@@ -22,6 +22,7 @@ import (
 
 // Seal implements [Core].
 func (s *core) Seal() (*WriteBuffer, error) {
+	s.beforeChange(nil)
 	if s.clock != nil && s.clock.err != nil {
 		return nil, s.failed(fmt.Errorf("seal: %w", s.clock.err))
 	}
@@ -245,6 +246,7 @@ func (s *core) Commit(l *WriteBuffer, h Header) error {
 
 // Discard implements [Core].
 func (s *core) Discard() {
+	s.beforeChange(nil)
 	if s.live = nil; s.clock != nil {
 		s.clock.discarded = max(s.clock.discarded, s.reach())
 	}
@@ -319,6 +321,7 @@ func (s *core) noValue(err error) (zero slab.Ref, timestamp int64, ok bool, _ er
 
 // Close implements [Core].
 func (s *core) Close() error {
+	s.beforeChange(nil)
 	s.dropSealed()
 	s.forgetDirty()
 	s.young, s.old, s.journal, s.live = s.entries.newGeneration(), s.entries.newGeneration(), s.newJournal(), nil

@@ -105,7 +105,7 @@ func (s *timedCore) putRow(key []byte, t, rest int64, ok bool, timestamp int64) 
 	if !s.clock.admit(t) {
 		return false, nil
 	}
-	if s.keyCache != nil {
+	if s.beforeChange(s.keyBuf); s.keyCache != nil {
 		return true, s.setRow(key, t, rest, ok, timestamp)
 	}
 	c, err := s.cellUnread(cellBlind)

@@ -62,8 +62,9 @@
 //
 // # Scans
 //
-// A scan searches every buffer, so frequent scans cause early merges (stack_lag.go). If the scans of a user's key-value
-// store step over many deleted keys, as in a queue, the store keeps its remaining rows in a tree (core_live.go).
+// A scan searches every buffer, so frequent scans cause early merges (stack_lag.go). A user's scan copies the open buffer
+// only as far as it reads (core_snapshot.go). If the scans of a user's key-value store step over many deleted keys, as
+// in a queue, the store keeps its remaining rows in a tree (core_live.go).
 //
 // # Slices
 //

@@ -96,9 +96,10 @@ func (s *KeyValueStore[K, V]) EachDirty(fn func(key K, c *Cell[V]) error) error 
 // last commit. Call ExpectChurn before the first change.
 func (s *KeyValueStore[K, V]) ExpectChurn() { s.c.ExpectChurn() }
 
-// ExpectScans is a hint that the user may scan the store. If scans skip many deleted keys, the store then keeps its rows in a
-// sorted tree: see [KeyValueStore.Range].
-func (s *KeyValueStore[K, V]) ExpectScans() { s.c.waste.counts = true }
+// ExpectScans says that the user may scan the store, and changes it only by Put and Delete while a scan is open. Scans
+// then copy the open buffer in pages (core_snapshot.go). If they skip many deleted keys, the store keeps its rows in a
+// sorted tree (core_live.go).
+func (s *KeyValueStore[K, V]) ExpectScans() { s.c.expectsScans = true }
 
 // CellAt is like Cell, for a key that the caller has encoded. For a composite key, that is faster than a serde that
 // wraps another one.
@@ -184,8 +185,8 @@ func (s *KeyValueStore[K, V]) Range(from, to opt.V[K], o Order) *Scan[K, V] {
 	return s.scan(s.c.scan(0, s.keys.bounds(from, to), o))
 }
 
-// First is Range for at most n entries. Range begins by copying all keys between its bounds that have changed since the
-// last commit, so an operator that often reads the head of a long queue uses First.
+// First is Range for at most n entries. Without ExpectScans, Range begins by copying all keys between its bounds that
+// have changed since the last commit, so an operator that often reads the head of a long queue uses First.
 func (s *KeyValueStore[K, V]) First(n int, from, to opt.V[K], o Order) *Scan[K, V] {
 	if n < 1 {
 		return s.scan(&rowScan{})

@@ -44,6 +44,10 @@ func (s *SessionStore[K, V]) Name() string { return s.c.name }
 // Options returns the options that the store was opened with.
 func (s *SessionStore[K, V]) Options() SessionOptions { return s.c.options }
 
+// ExpectScans says that the user may scan the store, and changes it only by Put and Remove while a scan is open. Scans
+// then copy the open buffer in pages (core_snapshot.go).
+func (s *SessionStore[K, V]) ExpectScans() { s.c.expectsScans = true }
+
 // ObservedTime is [Timed.ObservedTime].
 func (s *SessionStore[K, V]) ObservedTime() int64 { return s.c.ObservedTime() }
 

@@ -43,6 +43,10 @@ func (s *WindowStore[K, V]) Name() string { return s.c.name }
 // Options returns the options that the store was opened with.
 func (s *WindowStore[K, V]) Options() WindowOptions { return s.c.options }
 
+// ExpectScans says that the user may scan the store, and changes it only by Put and Delete while a scan is open. Scans
+// then copy the open buffer in pages (core_snapshot.go).
+func (s *WindowStore[K, V]) ExpectScans() { s.c.expectsScans = true }
+
 // ObservedTime is [Timed.ObservedTime].
 func (s *WindowStore[K, V]) ObservedTime() int64 { return s.c.ObservedTime() }
 

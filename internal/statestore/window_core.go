@@ -180,7 +180,7 @@ func (s *WindowCore) put(key []byte, err error, start, timestamp int64) (bool, e
 	if !s.clock.admit(start) {
 		return false, nil
 	}
-	if !s.appendRow(s.rows, key, start, s.passed, timestamp) {
+	if s.beforeChange(nil); !s.appendRow(s.rows, key, start, s.passed, timestamp) {
 		seq := s.clock.now.seq
 		s.keyBuf = s.rows.Append(s.keyBuf[:0], key, start, seq)
 		if err := s.setRow(key, start, int64(seq), true, timestamp); err != nil {
