@@ -143,7 +143,7 @@ bench_needs = $(if $(filter ordinary,$(bench_group)),bench-ordinary) $(if $(filt
   $(if $(filter build,$(bench_group)),,build)
 
 .PHONY: bench
-bench: bench-driver $(bench_needs) ## ordinary jobs beside Flink and Kafka Streams, about 20 minutes; ARGS=-h lists groups and flags
+bench: bench-driver $(bench_needs) ## ordinary jobs beside Flink and Kafka Streams, about 35 minutes; ARGS=-h lists groups and flags
 	@exec bin/bench $(if $(filter-out $(bench_group),$(ARGS)),,-out benchmarks/results/$(bench_group)) $(ARGS)
 
 .PHONY: bench-quick
