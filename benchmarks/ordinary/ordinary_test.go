@@ -52,6 +52,7 @@ func measure(t *testing.T, s rig.Side, j job, phases ...phase) ([]row, error) {
 	}
 	defer b.Close()
 	on := &broker{Broker: &rig.Broker{Addr: b.Addr(), PID: os.Getpid()}}
+	on.control = on.Broker // the tests check no figure of the broker
 	trial := &trial{group: g, job: j, side: s, broker: on, data: filepath.Join(t.TempDir(), "data")}
 	return trial.measure(t.Context(), []run{{grace: defaultGrace, phases: phases}})
 }
