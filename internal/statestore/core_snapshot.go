@@ -109,8 +109,8 @@ func (p *snapshot) close() {
 
 // beforeChange completes the snapshots that have yet to copy key, or all snapshots if key is nil.
 func (s *core) beforeChange(key []byte) {
-	for i := len(s.snapshots) - 1; i >= 0; i-- {
-		if p := s.snapshots[i]; key == nil || p.left.has(key) {
+	for _, p := range slices.Backward(s.snapshots) { // a complete snapshot removes itself
+		if key == nil || p.left.has(key) {
 			p.ahead = p.copyNext(0)
 		}
 	}
