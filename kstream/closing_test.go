@@ -46,9 +46,6 @@ func closingRun(t *testing.T, rnd *rand.Rand, at func(string) statestore.Backend
 	t.Helper()
 	size, grace := 1+rnd.Int64N(20), []int64{0, 0, rnd.Int64N(30)}[rnd.IntN(3)]
 	input := closingInput(rnd, length, size, grace)
-	if kind == "sliding" {
-		wholly(input, size, grace)
-	}
 	var options []ktable.OptionFor[string]
 	if rnd.IntN(3) == 0 {
 		options = append(options, ktable.Retention(ms(2*size+grace+rnd.Int64N(200))))
@@ -104,18 +101,6 @@ func closingKey[K any](keys serde.Serde[K], of func(K) naiveKey) func(t *testing
 			t.Fatal(err)
 		}
 		return of(k)
-	}
-}
-
-// wholly makes records that are late for some sliding windows, but not for all, come in
-// time: the windows that they are left out of are what later ones are made of.
-func wholly(input []plan.Raw, size, grace int64) {
-	newest := int64(0)
-	for i := range input {
-		at := &input[i].Timestamp
-		if newest = max(newest, *at); *at < newest-grace && *at >= newest-grace-size {
-			*at = newest - grace
-		}
 	}
 }
 

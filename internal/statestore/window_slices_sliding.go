@@ -15,7 +15,7 @@ import (
 //   - A slice starts with a window and ends just before one. So a new window has the slices of the one before it.
 //   - Each record of a slice is also in the own row of the window after that slice.
 //
-// A window that starts empty could break these rules: see [WindowStore.Flatten].
+// No slice spans the start of an empty window, because each record of a slice is in all its windows.
 
 // Walk calls visit for the rows of key that start in [from, to], until it returns false. own is false for a slice.
 // Unlike Fetch, it costs little more than the rows that it visits. visit must not use the store.
@@ -49,13 +49,6 @@ func (s *WindowStore[K, V]) AddToSlice(key K, first, last int64, v V, timestamp 
 	k, err := s.keys.encode(key)
 	*slab.As[V](s.c.passed) = v
 	return s.c.addToSlice(k, err, s.c.sliceOf(first, last), timestamp)
-}
-
-// Flatten prepares for a sliding window that starts empty. It merges the slices that begin before that start and have a
-// record from then on into the own rows of their windows, and deletes them. No result changes.
-func (s *WindowStore[K, V]) Flatten(key K, start int64) error {
-	k, err := s.keys.encode(key)
-	return s.c.flatten(k, err, start)
 }
 
 func (s *WindowCore) fewOwnRows(key []byte, err error, from, to int64, limit int) (_ rowList, ok bool, _ error) {
@@ -111,62 +104,9 @@ func (s *WindowCore) addToSlice(key []byte, err error, r slice, timestamp int64)
 			st.expect(r)
 		}
 	}
-	return s.write(key, r, true, timestamp)
-}
-
-// write sets a row to s.passed, or removes it.
-func (s *WindowCore) write(key []byte, r slice, ok bool, timestamp int64) error {
 	s.keyBuf = s.rows.Append(s.keyBuf[:0], key, r.last, r.seq)
-	_, err := s.putRow(key, r.last, int64(r.seq), ok, timestamp)
+	_, err = s.putRow(key, r.last, int64(r.seq), true, timestamp)
 	return err
-}
-
-func (s *WindowCore) flatten(key []byte, err error, start int64) error {
-	if err := s.ready(err); err != nil {
-		return err
-	}
-	c := s.slicing
-	var taken []slice
-	err = s.walk(key, c.firstFor(start), c.lastFor(start), Forward, func(r slice, _ slab.Ref, timestamp int64) bool {
-		if r.seq != 0 && timestamp >= start && c.first(r) < start {
-			taken = append(taken, r)
-		}
-		return true
-	})
-	for i := 0; err == nil && i < len(taken); i++ {
-		err = s.flattenSlice(key, taken[i])
-	}
-	return err
-}
-
-// flattenSlice merges first and then writes, so that a merge that panics changes nothing.
-func (s *WindowCore) flattenSlice(key []byte, of slice) error {
-	rows := s.newRows()
-	err := s.walk(key, s.slicing.first(of), of.last, Forward, func(r slice, v slab.Ref, timestamp int64) bool {
-		if r.seq == 0 {
-			row := rows.insert(rows.Len())
-			*row = cachedRow{time: r.last, timestamp: timestamp}
-			s.values.slab.Copy(row.value(), v)
-		}
-		return true
-	})
-	if err != nil {
-		return err
-	}
-	v, timestamp, _, err := s.read(key, of)
-	for i := 0; err == nil && i < rows.Len(); i++ {
-		s.slicing.mergeInto(rows.at(i).value(), v)
-	}
-	for i := 0; err == nil && i < rows.Len(); i++ {
-		row := rows.at(i)
-		s.values.slab.Copy(s.passed, row.value())
-		err = s.write(key, slice{last: row.time}, true, max(row.timestamp, timestamp))
-	}
-	if err != nil {
-		return err
-	}
-	s.forgetStack(key)
-	return s.write(key, of, false, timestamp)
 }
 
 // slicedKeys has, for each key with slices of unreleased windows, the last of these windows. The windows of other keys

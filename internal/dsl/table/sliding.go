@@ -13,20 +13,28 @@ import (
 	"github.com/millrace/millrace/window"
 )
 
-// A slidingAggregation is an aggregation over sliding windows in one task. It follows KStreamSlidingWindowAggregate of
-// Kafka Streams (KIP-450). A record updates the existing windows that contain it, and creates at most three:
-//   - the window that ends with the record;
-//   - the window that starts just after the record, if it is not empty;
-//   - the window that starts just after the previous record.
+// A slidingAggregation is an aggregation over sliding windows in one task. A record updates the existing windows that
+// contain it, and creates at most three:
+//   - its first window, which ends with the record, as a copy of the last window before it;
+//   - the window that starts just after the previous record, if that was empty so far;
+//   - the window that starts just after the record, unless it is empty, as a copy of the last window before it.
 //
-// Windows that would start before the epoch are replaced by the window that starts at the epoch.
+// The first window never starts before the epoch. If it has closed, a stand-in replaces it: see sliding_late.go.
+// Updates are emitted in the order of KStreamSlidingWindowAggregate of Kafka Streams (KIP-450).
 type slidingAggregation[K, A any] struct {
 	*timeAggregation[K, A]
-	nullValue func(any) bool      // nil if the value type has no null
-	found     []statestore.Row[A] // existing windows, each with the timestamp of its last record
-	skipped   opt.V[startRange]   // existing windows that contain the record and are not in found: see sliding_slices.go
-	// latest is the window that the current record has set last. A window that starts just after the previous record
-	// and ends with the current one is created twice, and the second change needs the first result as its old value.
+	nullValue func(any) bool // nil if the value type has no null
+	standIns  *statestore.WindowStore[K, A]
+
+	// The other fields are about the current record. Each row has the timestamp of its last record.
+	first   int64                    // the start of its first window
+	open    int64                    // the windows from this start on have not closed
+	base    opt.V[statestore.Row[A]] // the last window or stand-in that starts at first or before
+	later   []statestore.Row[A]      // the windows after first, in order
+	skipped opt.V[startRange]        // windows that are left out of later: see sliding_slices.go
+	found   []statestore.Row[A]      // the memory of later
+	// latest is the window that the record has set last. A window that starts just after the previous record and ends
+	// with the current one is created twice, and the second change needs the first result as its old value.
 	latest opt.V[statestore.Row[A]]
 }
 
@@ -46,162 +54,154 @@ func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
 		return nil
 	}
 	closed := s.observe(s.watermark.With(r.Timestamp))
-	missesAll := r.Timestamp+s.length <= closed
-	if missesAll && s.late != nil {
-		return s.late(*r)
-	}
-	if firstEnd := max(r.Timestamp, s.size); firstEnd < closed { // the record counts once, however many windows it misses
-		s.env.DropLate(s.node, closed-firstEnd)
-	}
-	if missesAll {
+	if s.open = closed - s.size; r.Timestamp < s.open {
+		if s.late != nil {
+			return s.late(*r)
+		}
+		s.countIfLate(r)
 		return nil
 	}
-	if err := s.slide(r, closed); err != nil {
+	if err := s.find(*r.Key.(*K), r.Timestamp); err != nil {
 		return err
 	}
-	if err := s.putSkipped(r); err != nil {
+	s.countIfLate(r)
+	if err := s.slide(r); err != nil || s.emit != window.OnClose {
 		return err
-	}
-	if s.emit != window.OnClose {
-		return nil
 	}
 	return s.emitClosed(r.Headers, closed, true)
 }
 
-// slide adds r to the existing windows that contain it, the latest first, and creates the windows that r needs.
-func (s *slidingAggregation[K, A]) slide(r *flow.Record, closed int64) error {
-	if err := s.find(*r.Key.(*K), r.Timestamp, closed); err != nil {
-		return err
+// countIfLate counts r once, however many windows it misses.
+func (s *slidingAggregation[K, A]) countIfLate(r *flow.Record) {
+	if by := s.open - max(r.Timestamp-s.size, 0); by > 0 {
+		s.env.DropLate(s.node, by)
 	}
-	if r.Timestamp < s.size {
-		return s.early(r, closed)
-	}
-	var right, left opt.V[statestore.Row[A]]
-	for _, w := range slices.Backward(s.found) {
-		switch end := w.Start + s.size; {
-		case w.Start > r.Timestamp:
-		case end >= r.Timestamp:
-			if end > r.Timestamp && !right.OK {
-				right = s.laterThan(r, w)
-			}
-			if err := s.put(r, w.Start, opt.Some(w), closed); err != nil {
-				return err
-			}
-		case !left.OK:
-			left = opt.Some(w)
-		}
-	}
-	before, ok := s.before(r.Timestamp)
-	if ok && before+1+s.size >= r.Timestamp {
-		if err := s.begin(r, before+1, opt.None[statestore.Row[A]](), closed); err != nil {
-			return err
-		}
-	}
-	if !ok || before < r.Timestamp-s.size {
-		left = opt.None[statestore.Row[A]]() // its last record is before the window that ends with r
-	}
-	if err := s.begin(r, r.Timestamp-s.size, left, closed); err != nil {
-		return err
-	}
-	return s.after(r, right)
 }
 
-// early is slide for a record so close to the epoch that the window starting at the epoch replaces the one ending with
-// the record.
-func (s *slidingAggregation[K, A]) early(r *flow.Record, closed int64) error {
-	var right, first opt.V[statestore.Row[A]]
-	for _, w := range s.found {
-		switch {
-		case w.Start == 0:
-			first = opt.Some(w)
-		case w.Start <= r.Timestamp:
-			right = s.laterThan(r, w)
-			if err := s.put(r, w.Start, opt.Some(w), closed); err != nil {
-				return err
-			}
-		}
-	}
-	if !right.OK && first.OK {
-		right = s.laterThan(r, first.Value)
-	}
-	if err := s.after(r, right); err != nil {
-		return err
-	}
-	if first.OK && first.Value.Timestamp < r.Timestamp {
-		if err := s.begin(r, first.Value.Timestamp+1, opt.None[statestore.Row[A]](), closed); err != nil {
-			return err
-		}
-	}
-	return s.put(r, 0, first, closed)
-}
-
-// find collects the windows of key that a record at t may update or copy, in order.
-func (s *slidingAggregation[K, A]) find(key K, t, closed int64) (err error) {
+// find collects the windows of key that a record at t may update or copy.
+func (s *slidingAggregation[K, A]) find(key K, t int64) (err error) {
 	s.latest.OK, s.skipped.OK = false, false
-	if s.sliced {
-		return s.findSliced(key, t, closed-s.size)
+	if s.base, err = s.lastStandIn(key, t); err != nil {
+		return err
 	}
-	s.found, err = s.store.AppendRows(s.found[:0], key, max(0, t-2*s.size), t+1)
+	if s.base.OK { // a rescale or a longer grace period may have opened windows again that a record has missed
+		s.open = max(s.open, s.base.Value.Start+1)
+	}
+	s.first = max(t-s.size, 0, s.open-1)
+	if s.sliced {
+		return s.findSliced(key, t)
+	}
+	s.found, err = s.store.AppendRows(s.found[:0], key, max(0, s.first-s.size), t+1)
+	s.splitFound()
 	return err
 }
 
-// before returns the time of the last record before t. As in Kafka Streams, it comes from the latest found window that
-// ended before t, or else from the window that ends at t.
-func (s *slidingAggregation[K, A]) before(t int64) (last int64, ok bool) {
-	for _, w := range slices.Backward(s.found) {
-		switch end := w.Start + s.size; {
-		case end < t:
-			return w.Timestamp, true
-		case end == t && w.Timestamp < t:
-			last, ok = w.Timestamp, true
-		}
+// splitFound sets s.base and s.later from s.found.
+func (s *slidingAggregation[K, A]) splitFound() {
+	n := 0
+	for n < len(s.found) && s.found[n].Start <= s.first {
+		n++
 	}
-	return last, ok
+	if s.later = s.found[n:]; n > 0 && (!s.base.OK || s.base.Value.Start < s.found[n-1].Start) {
+		s.base = opt.Some(s.found[n-1])
+	}
 }
 
+// slide adds r to the existing windows that contain it, and creates the windows that r needs.
+func (s *slidingAggregation[K, A]) slide(r *flow.Record) error {
+	inside, last := s.later, s.base
+	for len(inside) > 0 && inside[len(inside)-1].Start > r.Timestamp {
+		inside = inside[:len(inside)-1]
+	}
+	if len(inside) > 0 {
+		last = opt.Some(inside[len(inside)-1])
+	}
+	if last.OK = last.OK && last.Value.Timestamp > r.Timestamp; last.OK {
+		last.Value.Value = s.updater.detached(last.Value.Value) // before r is added
+	}
+	if err := s.updateAll(r, inside); err != nil {
+		return err
+	}
+	first, previous, next := s.updateFirst, s.afterPrevious, func(r *flow.Record) error { return s.afterRecord(r, last) }
+	switch {
+	case r.Timestamp < s.size:
+		return inTurn(r, next, previous, first)
+	case s.base.OK && s.base.Value.Start == s.first:
+		return inTurn(r, first, previous, next)
+	}
+	return inTurn(r, previous, first, next)
+}
+
+func inTurn(r *flow.Record, steps ...func(*flow.Record) error) error {
+	for _, step := range steps {
+		if err := step(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// updateAll adds r to the given windows and to the skipped ones.
+func (s *slidingAggregation[K, A]) updateAll(r *flow.Record, windows []statestore.Row[A]) error {
+	for i := range windows {
+		if r.Timestamp >= s.size {
+			i = len(windows) - 1 - i
+		}
+		if err := s.put(r, windows[i].Start, opt.Some(windows[i])); err != nil {
+			return err
+		}
+	}
+	return s.putSkipped(r)
+}
+
+// updateFirst adds r to its first window, which it creates if necessary.
+func (s *slidingAggregation[K, A]) updateFirst(r *flow.Record) error {
+	from := s.base
+	if from.Value.Timestamp < s.first { // all its records are before the window
+		from = opt.None[statestore.Row[A]]()
+	}
+	if s.first < s.open {
+		return s.putStandIn(r, from)
+	}
+	return s.put(r, s.first, from)
+}
+
+// emptyBefore returns the start of the window just after the record before t, if t is in it and it may be empty so far.
+func (s *slidingAggregation[K, A]) emptyBefore(t int64) (start int64, ok bool) {
+	start = s.base.Value.Timestamp + 1
+	return start, s.base.OK && start <= t && start >= max(s.first, s.open)
+}
+
+// afterPrevious creates the window that starts just after the previous record, if r is its first record.
+func (s *slidingAggregation[K, A]) afterPrevious(r *flow.Record) error {
+	if start, ok := s.emptyBefore(r.Timestamp); ok && !s.exists(start) {
+		return s.put(r, start, opt.None[statestore.Row[A]]())
+	}
+	return nil
+}
+
+// afterRecord creates the window that starts just after r, unless it exists, as a copy of from.
+func (s *slidingAggregation[K, A]) afterRecord(r *flow.Record, from opt.V[statestore.Row[A]]) error {
+	if !from.OK || s.exists(r.Timestamp+1) {
+		return nil
+	}
+	return s.set(r, r.Timestamp+1, opt.None[A](), opt.Some(from.Value.Value), from.Value.Timestamp)
+}
+
+// exists reports whether a window that starts after s.base existed before the current record.
 func (s *slidingAggregation[K, A]) exists(start int64) bool {
 	if s.skipped.OK && s.skipped.Value.first <= start && start <= s.skipped.Value.last {
 		return true // slide asks for no other window there than the one that findSliced has checked
 	}
-	return slices.ContainsFunc(s.found, func(w statestore.Row[A]) bool { return w.Start == start })
+	return slices.ContainsFunc(s.later, func(w statestore.Row[A]) bool { return w.Start == start })
 }
 
-// begin creates the window at start from the result of from and r, unless the window exists.
-func (s *slidingAggregation[K, A]) begin(r *flow.Record, start int64, from opt.V[statestore.Row[A]], closed int64) error {
-	if s.exists(start) {
-		return nil
-	}
-	return s.put(r, start, from, closed)
-}
-
-// laterThan returns w as the argument for after, before r updates it. If w has records later than r, a new window may
-// start with its result, so the result is detached.
-func (s *slidingAggregation[K, A]) laterThan(r *flow.Record, w statestore.Row[A]) opt.V[statestore.Row[A]] {
-	if w.Timestamp > r.Timestamp {
-		w.Value = s.updater.detached(w.Value)
-	}
-	return opt.Some(w)
-}
-
-// after creates the window that starts just after r from the result of of, all of whose records are later than r. It
-// does nothing if the window exists or would be empty.
-func (s *slidingAggregation[K, A]) after(r *flow.Record, of opt.V[statestore.Row[A]]) error {
-	start := r.Timestamp + 1
-	if !of.OK || of.Value.Timestamp <= r.Timestamp || s.exists(start) {
-		return nil
-	}
-	return s.set(r, start, opt.None[A](), opt.Some(of.Value.Value), of.Value.Timestamp)
-}
-
-// put adds r to the result of from and stores that as the window at start, unless the window has closed.
-func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[statestore.Row[A]], closed int64) error {
-	if start+s.length <= closed {
-		return nil
-	}
-	was, old, ts := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A](), r.Timestamp
+// put adds r to the result of from and stores that as the window at start.
+func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[statestore.Row[A]]) error {
+	was, old := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A]()
 	update := s.updater.untyped.Next
 	if from.OK && from.Value.Start == start {
-		old, ts = was, max(ts, from.Value.Timestamp)
+		old = was
 		if s.updater.untyped.Change != nil {
 			c, err := s.store.Cell(*r.Key.(*K), start)
 			if err != nil {
@@ -210,24 +210,18 @@ func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[s
 			update = s.updater.ofCell(c, &was)
 		}
 	}
-	return s.set(r, start, old, s.updater.apply(update, was, r.Value), ts)
+	return s.set(r, start, old, s.updater.apply(update, was, r.Value), max(r.Timestamp, from.Value.Timestamp))
 }
 
 // set stores a result, and emits it if updates are forwarded.
 func (s *slidingAggregation[K, A]) set(r *flow.Record, start int64, old, now opt.V[A], ts int64) error {
-	s.store.Observe(start)
-	var err error
 	if s.emit == window.OnClose && !old.OK {
-		if err = s.store.Await(*r.Key.(*K), start); err != nil {
+		s.store.Observe(start)
+		if err := s.store.Await(*r.Key.(*K), start); err != nil {
 			return err
 		}
 	}
-	if now.OK {
-		_, err = s.store.Put(*r.Key.(*K), start, now.Value, ts)
-	} else {
-		_, err = s.store.Delete(*r.Key.(*K), start, ts)
-	}
-	if err != nil || s.updated == nil {
+	if err := setWindow(s.store, *r.Key.(*K), start, now, ts); err != nil || s.updated == nil {
 		return err
 	}
 	if s.latest.OK && s.latest.Value.Start == start {
@@ -237,4 +231,14 @@ func (s *slidingAggregation[K, A]) set(r *flow.Record, start int64, old, now opt
 	return s.updated(processor.Record[window.Key[K], flow.Change[A]]{
 		Key: s.key(*r.Key.(*K), start), Value: flow.Change[A]{Old: old, New: now}, Timestamp: ts, Headers: r.Headers,
 	})
+}
+
+// setWindow stores a result, or deletes the row if there is none.
+func setWindow[K, A any](store *statestore.WindowStore[K, A], key K, start int64, result opt.V[A], ts int64) (err error) {
+	if result.OK {
+		_, err = store.Put(key, start, result.Value, ts)
+	} else {
+		_, err = store.Delete(key, start, ts)
+	}
+	return err
 }

@@ -21,32 +21,24 @@ const fewWindows = 3 * minOverlapToSlice
 // A startRange is the windows that start from first to last.
 type startRange struct{ first, last int64 }
 
-// findSliced is find for a store of slices, and for a record at t. It omits the windows of s.skipped. The windows from
-// the start open on have not closed.
-func (s *slidingAggregation[K, A]) findSliced(key K, t, open int64) (err error) {
+// findSliced is find for a store of slices. It omits the windows of s.skipped.
+func (s *slidingAggregation[K, A]) findSliced(key K, t int64) (err error) {
 	var few bool
-	if s.found, few, err = s.store.AppendFewRows(s.found[:0], key, max(0, t-2*s.size), t+s.size, fewWindows); few || err != nil {
+	if s.found, few, err = s.store.AppendFewRows(s.found[:0], key, max(0, s.first-s.size), t+s.size, fewWindows); err == nil && !few {
+		err = s.findEnds(key, t)
+	}
+	if s.splitFound(); few || err != nil || len(s.later) == 0 || s.later[0].Start > t {
 		return err
 	}
-	if t < s.size {
-		return s.findAll(key, t)
-	}
-	last, err := s.findEnds(key, t)
-	if err != nil || !last.OK {
-		return err
-	}
-	if before, ok := s.before(t); ok && before+1 >= max(t-s.size, open) && before < last.Value.Timestamp {
-		// If the window after the previous record is missing, it will start empty, so no slice may count for it.
-		if exists, err := s.isStored(key, before+1); err != nil {
+	between, limit := startRange{s.first + 1, s.later[0].Start - 1}, minOverlapToSlice
+	if start, ok := s.emptyBefore(t); ok && start <= between.last {
+		if exists, err := s.isStored(key, start); err != nil {
 			return err
 		} else if !exists {
-			if err := s.store.Flatten(key, before+1); err != nil {
-				return err
-			}
-			return s.findAll(key, t)
+			limit = 0 // the record goes into the row of that window, so no slice of it may count there too
 		}
 	}
-	return s.findBetween(key, startRange{max(t-s.size+1, open), last.Value.Start - 1}, minOverlapToSlice)
+	return s.findBetween(key, between, limit)
 }
 
 func (s *slidingAggregation[K, A]) isStored(key K, start int64) (exists bool, _ error) {
@@ -57,41 +49,27 @@ func (s *slidingAggregation[K, A]) isStored(key K, start int64) (exists bool, _ 
 	return exists, err
 }
 
-// findAll is findSliced without skipping.
-func (s *slidingAggregation[K, A]) findAll(key K, t int64) error {
-	last, err := s.findEnds(key, t)
-	if err != nil || !last.OK {
-		return err
-	}
-	return s.findBetween(key, startRange{t - s.size + 1, last.Value.Start - 1}, 0)
-}
-
-// findEnds finds up to four windows: the last that ends before t, the one that ends at t, the last that contains t, and
-// the one just after t. It returns the last that contains t.
-func (s *slidingAggregation[K, A]) findEnds(key K, t int64) (last opt.V[statestore.Row[A]], err error) {
-	s.found = s.found[:0]
-	for _, of := range [...]startRange{{t - s.size + 1, t + 1}, {max(0, t-2*s.size), t - s.size}} {
+// findEnds finds up to three windows: the last one up to s.first, the last one after it that contains t, and the one
+// just after t.
+func (s *slidingAggregation[K, A]) findEnds(key K, t int64) (err error) {
+	for _, of := range [...]startRange{{s.first + 1, t + 1}, {max(0, s.first-s.size), s.first}} {
 		if err := s.store.Walk(key, of.first, of.last, statestore.Backward, func(w statestore.Row[A], own bool) bool {
 			if own {
 				s.found = append(s.found, w)
 			}
-			return !own || w.Start == of.last
+			return !own || w.Start > t
 		}); err != nil {
-			return last, err
+			return err
 		}
 	}
 	slices.Reverse(s.found)
-	for i := 0; i < len(s.found) && s.found[i].Start <= t; i++ {
-		w := &s.found[i]
-		if w.Timestamp, err = s.store.TimestampOf(key, *w); err != nil {
-			return last, err
-		}
-		last = opt.V[statestore.Row[A]]{Value: *w, OK: w.Start+s.size >= t}
+	for i := 0; err == nil && i < len(s.found) && s.found[i].Start <= t; i++ {
+		s.found[i].Timestamp, err = s.store.TimestampOf(key, s.found[i])
 	}
-	return last, nil
+	return err
 }
 
-// findBetween adds the windows of a range to s.found. If limit is positive and they are that many, it skips them.
+// findBetween adds the windows of a range to s.later. If limit is positive and they are that many, it skips them.
 func (s *slidingAggregation[K, A]) findBetween(key K, of startRange, limit int) error {
 	ends := len(s.found)
 	err := s.store.Walk(key, of.first, of.last, statestore.Forward, func(w statestore.Row[A], own bool) bool {
@@ -104,6 +82,7 @@ func (s *slidingAggregation[K, A]) findBetween(key K, of startRange, limit int) 
 		s.found, s.skipped = s.found[:ends], opt.Some(startRange{s.found[ends].Start, of.last})
 	}
 	slices.SortFunc(s.found, func(a, b statestore.Row[A]) int { return cmp.Compare(a.Start, b.Start) })
+	s.splitFound()
 	return err
 }
 

@@ -28,12 +28,17 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	untypedKeys := in.KeySerde(what)
 	updater, results := updater.prepare(in, o, what)
 	keys := serdeconv.Restore[K](untypedKeys)
-	def, life := windowStore(in.T, name, keys, serdeconv.Restore[A](results), spec, updater, o)
+	values := serdeconv.Restore[A](results)
+	def, life := windowStore(in.T, name, keys, values, spec, updater, o)
+	stores := []*plan.Store{def}
+	if spec.IsSliding() {
+		stores = append(stores, standInStore(plan.GraphOf(in.T), name, keys, values, spec))
+	}
 	w := &timeWindows[K, A]{
 		in: in, name: name, spec: spec, emit: o.Emit, updater: updater, nullKey: keys.IsNull,
 		need: &oldValueNeed{}, pending: pendingUpdatesFor(o.Emit),
 	}
-	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, w.build, def)
+	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, w.build, stores...)
 	out.Keys = serdeconv.Erase(window.Keys(keys, window.TimeSpec(spec)))
 	if late == nil {
 		out.Node.Use = updater.use(untypedKeys, o.Emit)
@@ -85,6 +90,7 @@ func (w *timeWindows[K, A]) build(env plan.Env, n *plan.Node, next, late flow.En
 	}
 	if w.spec.IsSliding() {
 		s := &slidingAggregation[K, A]{timeAggregation: t, nullValue: flow.NullTest(w.in.Nulls())}
+		s.standIns = statestore.Typed[*statestore.WindowStore[K, A]](env.Store(n.Stores[1].Name))
 		return func(r flow.Record) error { return s.process(&r) }
 	}
 	return func(r flow.Record) error { return t.process(&r) }

@@ -3,9 +3,7 @@
 package vectors
 
 import (
-	"cmp"
 	"maps"
-	"slices"
 
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
@@ -80,53 +78,34 @@ func (v *vector) behindAnother(grace int64) bool {
 	return false
 }
 
-// rightCogroups replaces what v expects of cogrouped streams in windows, if a record may be late by the time of another
-// stream. The open windows are made anew for each record, by their definition.
+// cogroupMarks are what the aggregator of each cogrouped stream puts before a value.
+var cogroupMarks = map[string]string{"in": "<", "in2": ">"}
+
+// rightCogroups replaces what v expects of cogrouped streams in tumbling windows, if a record may be late by the time of
+// another stream.
 func (v *vector) rightCogroups() {
-	sliding := v.TopologyID == "cogroup_sliding"
-	grace, outside := int64(5), int64(1) // a window's end is not part of it
-	windows := func(at int64) []vectorWindow { return []vectorWindow{{at - at%10, at - at%10 + 10}} }
-	if sliding {
-		grace, outside = 10, 0
-		windows = func(at int64) []vectorWindow { return []vectorWindow{{max(0, at-5), max(5, at)}, {at + 1, at + 6}} }
-	}
-	if !sliding && v.TopologyID != "cogroup_tumbling" || !v.behindAnother(grace) {
+	const size, grace = 10, 5
+	if v.TopologyID != "cogroup_tumbling" || !v.behindAnother(grace) {
 		return
 	}
 	records, rows, now := map[string][]vectorRow{}, map[vectorRow]vectorRow{}, int64(0)
-	v.Outputs, v.Dropped, v.changesOnly = []vectorOutput{}, 0, sliding
+	v.Outputs, v.Dropped = []vectorOutput{}, 0
 	for i, s := range v.Steps {
 		p := s.Pipe
-		if p.Key == nil || p.Value == nil && sliding {
+		w := vectorWindow{p.TS - p.TS%size, p.TS - p.TS%size + size}
+		if p.Key == nil || w.End+grace <= now {
 			v.Dropped++
 			continue
 		}
-		last := windows(p.TS)[0].End - outside // of the last window that may have the record
-		if sliding {
-			last = p.TS + 5
-		}
-		if now = max(now, p.TS); last+grace < now {
-			v.Dropped++
-			continue
-		}
+		now = max(now, p.TS)
 		value, ok := p.Value.(string)
-		all := append(records[*p.Key], vectorRow{Value: map[string]string{"in": "<", "in2": ">"}[p.Topic] + java(text{Value: value, OK: ok}), TS: p.TS})
-		for _, of := range all {
-			for _, w := range windows(of.TS) {
-				place := vectorRow{Key: *p.Key, Start: w.Start, End: w.End}
-				row := concatenated(place, all, w.End-outside)
-				if w.End-outside+grace >= now && row.Value != nil && rows[place] != row {
-					if rows[place] = row; w.Start <= p.TS {
-						records[*p.Key] = all // a record that no open window has taken is forgotten
-					}
-					v.Outputs = append(v.Outputs, vectorOutput{Topic: "out", Key: row.Key, Value: row.Value, TS: row.TS, AfterStep: i, Headers: p.Headers, Window: &w})
-				}
-			}
-		}
+		records[*p.Key] = append(records[*p.Key], vectorRow{Value: cogroupMarks[p.Topic] + java(text{Value: value, OK: ok}), TS: p.TS})
+		place := vectorRow{Key: *p.Key, Start: w.Start, End: w.End}
+		row := concatenated(place, records[*p.Key], w.End-1)
+		rows[place] = row
+		v.Outputs = append(v.Outputs, vectorOutput{Topic: "out", Key: row.Key, Value: row.Value, TS: row.TS, AfterStep: i, Headers: p.Headers, Window: &w})
 	}
-	v.Stores["st"] = slices.SortedFunc(maps.Values(rows), func(a, b vectorRow) int {
-		return cmp.Or(cmp.Compare(a.Key.(string), b.Key.(string)), cmp.Compare(a.Start, b.Start))
-	})
+	v.Stores["st"] = inStoreOrder(rows)
 }
 
 // concatenated returns a window's row with the records from its start up to last.

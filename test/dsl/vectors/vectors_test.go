@@ -84,12 +84,13 @@ type vectorRow struct {
 //  4. A filter sends no deletion of a row that it never sent: withoutIdle.
 //  5. A left or outer join sends a lone result only when no match can come: rightJoins.
 //  6. A group loses only values that it has got: rightGroups.
-//  7. Cogrouped streams close their windows together: rightCogroups, rightSessions.
+//  7. Cogrouped streams close their windows together: rightCogroups, rightSliding, rightSessions.
 //  8. A null key does not end a left join with grace: rightWaiting.
 //  9. An update of a session has the headers of its record: rightSessions.
 //  10. Repartition keeps records with a null key: keepNullKeys.
 //  11. A late record counts once, however many windows it misses: countLateOnce.
 //  12. The results that a join has held back are not late for the next one: chained.
+//  13. A record that misses some sliding windows is in all its others, and in no further ones: rightSliding.
 func TestGoldenStreams(t *testing.T) {
 	streams := func(name string) bool { return !strings.HasPrefix(name, "query_") } // package query has these
 	golden.Vectors(t, "streams", streams, func(t *testing.T, v *vector) {
@@ -98,6 +99,7 @@ func TestGoldenStreams(t *testing.T) {
 		v.rightGroups(t)
 		v.rightWaiting(t)
 		v.rightCogroups()
+		v.rightSliding()
 		v.keepNullKeys()
 		v.countLateOnce()
 		build := goldenTopologies[v.TopologyID]

@@ -68,7 +68,7 @@ func calendarStarts(from, to time.Time, begins func(time.Time) bool) (starts []i
 	return starts
 }
 
-// sliding makes all windows anew: those that end with a record or begin just after one.
+// sliding makes all open windows anew: those that end with a record or begin just after one.
 func (m *model) sliding(e event, size int64) bool {
 	if m.closed(row{end: e.at + size}) {
 		return false
@@ -77,6 +77,9 @@ func (m *model) sliding(e event, size int64) bool {
 	for _, edge := range m.taken {
 		for _, start := range []int64{max(0, edge.at-size), edge.at + 1} {
 			r := row{edge.key, start, start + size}
+			if m.closed(r) {
+				continue
+			}
 			delete(m.rows, r)
 			for _, x := range m.taken {
 				if x.key == r.key && r.start <= x.at && x.at <= r.end {

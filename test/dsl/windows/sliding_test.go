@@ -57,25 +57,55 @@ func TestSlicesOfSlidingWindowsCannotBeToldFromRowsPerWindow(t *testing.T) {
 	}
 }
 
-// The late records at 1010 and 1020 leave no window at 1011. The record at 1095 creates it, without the record at 1105,
-// whose slice spans that start.
-func TestASlidingWindowThatStartsEmptyHasNoSlices(t *testing.T) {
-	events := []event{{"a", 1, 990}, {"a", 2, 1000}, {"b", 1, 1100}, {"a", 4, 1010}, {"b", 1, 1143}, {"a", 8, 1020}}
-	for at := int64(1112); at < 1143; at++ {
-		events = append(events, event{"a", 1000, at})
-	}
-	events = append(events, event{"a", 16, 1106}, event{"a", 32, 1105}, event{"a", 64, 1095})
-	var all [2][]processor.Record[window.Key[key], int64]
-	for i, a := range []agg.Any[value, int64]{inRows, inSlices} {
-		d := testdriver.New(t, overlapping{sliding: true, size: 100, grace: 50}.topology(a))
-		for _, e := range events {
-			d.Pipe(input, e.record())
+// With slices and without, a window has the records that arrived before it closed, whichever other windows they missed.
+func TestSlidingWindowsAreThoseOfTheModelWithLateRecords(t *testing.T) {
+	for _, seed := range testkit.Seeds(t, 30) {
+		rnd := rand.New(rand.NewPCG(seed, 0))
+		h := newSliding(rnd)
+		events, m := h.bursts(rnd, 200), &model{wait: h.grace + 1, rows: map[row][]int64{}}
+		for i := range events {
+			events[i].value++ // no nulls
+			m.now = max(m.now, events[i].at)
+			m.sliding(events[i], h.size)
 		}
-		d.Finish()
-		all[i] = d.ReadAll(sums)
+		for kind, a := range map[string]agg.Any[value, int64]{"rows": inRows, "slices": inSlices} {
+			d := testdriver.New(t, h.topology(a))
+			for _, e := range events {
+				d.Pipe(input, e.record())
+			}
+			d.Finish()
+			if diff := cmp.Diff(sumsOf(m), byRow(d.ReadAll(sums))); diff != "" {
+				t.Fatalf("seed %d, %+v in %s (-model +got):\n%s", seed, h, kind, diff)
+			}
+		}
 	}
-	if diff := cmp.Diff(fmt.Sprint(all[0]), fmt.Sprint(all[1])); diff != "" || len(all[0]) < 60 {
-		t.Errorf("%d results (-rows +slices):\n%s", len(all[0]), diff)
+}
+
+func byRow(results []processor.Record[window.Key[key], int64]) map[row]int64 {
+	all := map[row]int64{}
+	for _, r := range results {
+		all[rowOf(r.Key)] += r.Value
+	}
+	return all
+}
+
+// The record at 1010 misses its windows up to 1048. A longer grace period opens them again before the one at 1020 comes.
+func TestASlidingWindowHasItsRecordsAfterTheGracePeriodHasGrown(t *testing.T) {
+	counted := func(grace int64) *processor.Topology {
+		top := processor.NewTopology("app")
+		overlapping{sliding: true, size: 100, grace: grace}.table(top, inRows, window.OnUpdate).To(sums)
+		return top
+	}
+	run := crashsim.New(t, testkit.Rand(t), counted(0), crashsim.Config{Calm: true, Partitions: 1})
+	run.Send(input, event{"b", 1, 1049}.record())
+	run.Send(input, event{"a", 1, 1010}.record())
+	run.Settle()
+	run.Upgrade(counted(50))
+	run.Send(input, event{"a", 2, 1020}.record())
+	run.Send(input, event{"a", 4, 1060}.record())
+	run.Settle()
+	if got := byRow(run.Read(sums))[row{"a", 960, 1060}]; got != 1+2+4 {
+		t.Errorf("the window from 960 to 1060 has the sum %d", got)
 	}
 }
 

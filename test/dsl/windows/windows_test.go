@@ -180,9 +180,6 @@ func trial(t *testing.T, rnd *rand.Rand, cfg crashsim.Config, r rule, mode strin
 	intervals := 0
 	for _, e := range r.events(rnd) {
 		m := models[run.PartitionOf([]byte(e.key))]
-		if open := m.now - r.grace; r.kind == "sliding" && e.at < open && e.at >= open-r.size {
-			e.at = open // a record that is late for some sliding windows only is missing in those that are made of them
-		}
 		run.Send(input, e.record())
 		if e.key != "" && (e.value != 0 || r.kind != "sliding") {
 			if m.now = max(m.now, e.at); !r.take(m, e) {
