@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // commitHeaders returns the headers for the last changelog record of each store in a commit. They hold the input
@@ -17,9 +18,11 @@ func (t *assignedTask) commitHeaders(frozen *task.Sealed) []plan.Header {
 		return nil
 	}
 	h := taskstore.CommitHeader{Number: frozen.Number, Previous: t.positions, Inputs: map[string]taskstore.InputPosition{}}
+	var changed []statestore.Core
 	for _, l := range frozen.Layers {
-		h.Stores = append(h.Stores, task.HashName(l.Store.Name()))
+		h.Stores, changed = append(h.Stores, task.HashName(l.Store.Name())), append(changed, l.Store)
 	}
+	h.Formats = task.UpgradedForms(changed)
 	topics := t.app.topics.Load().Topics
 	for topic, at := range frozen.Next {
 		h.Inputs[topic] = taskstore.InputPosition{

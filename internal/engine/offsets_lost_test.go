@@ -17,10 +17,13 @@ import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/window"
 )
 
 // Brokers delete the offsets of a group that had no members for a week.
@@ -207,6 +210,28 @@ func TestTheHeaderOfACommitHasItsFormat(t *testing.T) {
 			"001c" + hex.EncodeToString([]byte("TXIBgAAAAAAAAACAAAAAAAAAAAAA"))
 		if got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	})
+}
+
+// A release that cannot read the metadata of an ordered input must still see that it cannot read slices.
+func TestTheHeaderOfACommitNamesSlicesInMetadataOfVersion1(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(1)
+		a := app(t, c, defined(t, func(top *processor.Topology) {
+			kstream.From(top, plain("in")).GroupBy("by-value", func(_, v string) string { return v }).
+				Windowed(window.Hopping(time.Minute, time.Second)).Emit(window.OnClose).Count("n")
+		}))
+		c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: 70_000})
+		time.Sleep(10 * time.Second)
+		if err := closeApp(a); err != nil {
+			t.Fatal(err)
+		}
+		log := c.Records(kafkaio.Partition{Topic: "app-n-changelog"})
+		h, _ := taskstore.CommitHeaderIn(log[len(log)-1].Headers)
+		const version1 = "TXIB" // in base64
+		if f, _ := task.CommittedForm(h.Formats, "n"); f.Upgrades != 1 || !strings.HasPrefix(h.Formats, version1) || len(h.Inputs) != 1 {
+			t.Errorf("the format %+v in the header %+v", f, h)
 		}
 	})
 }

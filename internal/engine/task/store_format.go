@@ -3,6 +3,8 @@
 package task
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/internal/encoding/storeformat"
 	"github.com/millrace/millrace/internal/statestore"
 )
@@ -36,6 +38,17 @@ func WithForms(metadata string, stores []statestore.Core) string {
 		return metadata
 	}
 	m.setFormats(stores)
+	return m.encode()
+}
+
+// UpgradedForms returns metadata of version 1 with the format fingerprints of those stores whose rows were upgraded or
+// are slices. It returns "" if there are none.
+func UpgradedForms(stores []statestore.Core) string {
+	m := committedTimes{observed: map[uint64]int64{}}
+	m.setFormats(slices.DeleteFunc(slices.Clone(stores), func(s statestore.Core) bool { return FormOf(s).Upgrades == 0 }))
+	if len(m.observed) == 0 {
+		return ""
+	}
 	return m.encode()
 }
 

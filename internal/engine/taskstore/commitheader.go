@@ -29,6 +29,7 @@ import (
 //
 // topic and metadata are each prefixed with their length as a uint16. metadata is the metadata string of the committed
 // offset. Integers are big endian. The latest header survives compaction, which never removes the last record of a log.
+// An input without a topic holds [CommitHeader.Formats].
 const (
 	commitHeaderKey     = "millrace.inputs"
 	commitHeaderVersion = 1
@@ -40,6 +41,9 @@ type CommitHeader struct {
 	Number           int64
 	Stores           []uint64
 	Inputs, Previous map[string]InputPosition
+	// Formats is the result of [task.UpgradedForms]. It makes a release that cannot read the inputs' metadata reject
+	// rows that it would misread.
+	Formats string
 }
 
 // An InputPosition is the position in one input topic. It does not apply to a topic of the same name with another id.
@@ -56,7 +60,12 @@ func (h *CommitHeader) encode() []byte {
 	for _, hash := range h.Stores {
 		b = binary.BigEndian.AppendUint64(b, hash)
 	}
-	return appendInputs(appendInputs(b, h.Inputs), h.Previous)
+	inputs := h.Inputs
+	if h.Formats != "" {
+		inputs = map[string]InputPosition{"": {Metadata: h.Formats}}
+		maps.Copy(inputs, h.Inputs)
+	}
+	return appendInputs(appendInputs(b, inputs), h.Previous)
 }
 
 func appendInputs(b []byte, inputs map[string]InputPosition) []byte {
@@ -87,6 +96,8 @@ func decodeCommitHeader(b []byte) (*CommitHeader, bool) {
 		h.Stores = append(h.Stores, uint64(r.int64()))
 	}
 	h.Inputs, h.Previous = r.inputs(), r.inputs()
+	h.Formats = h.Inputs[""].Metadata
+	delete(h.Inputs, "")
 	return h, !r.short && len(r.rest) == 0
 }
 

@@ -13,7 +13,7 @@ import (
 
 func FuzzCommitHeader(f *testing.F) {
 	at := InputPosition{TopicID: [16]byte{1, 2}, Position: kafkaio.Position{Offset: 7, Epoch: 3, Metadata: task.NewMetadata()}}
-	h := &CommitHeader{Number: 5, Stores: []uint64{1, 2}, Inputs: map[string]InputPosition{"in": at, "more": {}}, Previous: map[string]InputPosition{"in": {}}}
+	h := &CommitHeader{Number: 5, Stores: []uint64{1, 2}, Inputs: map[string]InputPosition{"in": at, "more": {}}, Previous: map[string]InputPosition{"in": {}}, Formats: at.Metadata}
 	f.Add(h.encode())
 	f.Add(h.encode()[:40])
 	f.Fuzz(func(t *testing.T, b []byte) {
