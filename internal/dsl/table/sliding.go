@@ -19,12 +19,12 @@ import (
 //   - the window that starts just after the previous record, if that was empty so far;
 //   - the window that starts just after the record, unless it is empty, as a copy of the last window before it.
 //
-// The first window never starts before the epoch. If it has closed, a stand-in replaces it: see sliding_late.go.
+// The first window never starts before the epoch. If it has closed, a stand-in replaces it: see sliding_hidden.go.
 // Updates are emitted in the order of KStreamSlidingWindowAggregate of Kafka Streams (KIP-450).
 type slidingAggregation[K, A any] struct {
 	*timeAggregation[K, A]
 	nullValue func(any) bool // nil if the value type has no null
-	standIns  *statestore.WindowStore[K, A]
+	hidden    hiddenRows[K, A]
 
 	// The other fields are about the current record. Each row has the timestamp of its last record.
 	first   int64                    // the start of its first window
@@ -81,7 +81,7 @@ func (s *slidingAggregation[K, A]) countIfLate(r *flow.Record) {
 // find collects the windows of key that a record at t may update or copy.
 func (s *slidingAggregation[K, A]) find(key K, t int64) (err error) {
 	s.latest.OK, s.skipped.OK = false, false
-	if s.base, err = s.lastStandIn(key, t); err != nil {
+	if s.base, err = s.hidden.load(key, max(0, t-2*s.size), t); err != nil {
 		return err
 	}
 	if s.base.OK { // a rescale or a longer grace period may have opened windows again that a record has missed
@@ -92,6 +92,7 @@ func (s *slidingAggregation[K, A]) find(key K, t int64) (err error) {
 		return s.findSliced(key, t)
 	}
 	s.found, err = s.store.AppendRows(s.found[:0], key, max(0, s.first-s.size), t+1)
+	s.found = s.hidden.withDeleted(s.found)
 	s.splitFound()
 	return err
 }
@@ -116,7 +117,7 @@ func (s *slidingAggregation[K, A]) slide(r *flow.Record) error {
 	if len(inside) > 0 {
 		last = opt.Some(inside[len(inside)-1])
 	}
-	if last.OK = last.OK && last.Value.Timestamp > r.Timestamp; last.OK {
+	if last.OK = last.OK && last.Value.Timestamp > r.Timestamp; s.resultOf(last).OK {
 		last.Value.Value = s.updater.detached(last.Value.Value) // before r is added
 	}
 	if err := s.updateAll(r, inside); err != nil {
@@ -161,7 +162,8 @@ func (s *slidingAggregation[K, A]) updateFirst(r *flow.Record) error {
 		from = opt.None[statestore.Row[A]]()
 	}
 	if s.first < s.open {
-		return s.putStandIn(r, from)
+		now := s.updater.apply(s.updater.untyped.Next, s.resultOf(from), r.Value)
+		return s.hidden.put(*r.Key.(*K), s.first, now, max(r.Timestamp, from.Value.Timestamp))
 	}
 	return s.put(r, s.first, from)
 }
@@ -185,7 +187,16 @@ func (s *slidingAggregation[K, A]) afterRecord(r *flow.Record, from opt.V[states
 	if !from.OK || s.exists(r.Timestamp+1) {
 		return nil
 	}
-	return s.set(r, r.Timestamp+1, opt.None[A](), opt.Some(from.Value.Value), from.Value.Timestamp)
+	result := s.resultOf(from)
+	if !result.OK {
+		return s.hidden.put(*r.Key.(*K), r.Timestamp+1, result, from.Value.Timestamp)
+	}
+	return s.set(r, r.Timestamp+1, opt.None[A](), result, from.Value.Timestamp)
+}
+
+// resultOf returns the result of a window, if there is a window and it has one.
+func (s *slidingAggregation[K, A]) resultOf(w opt.V[statestore.Row[A]]) opt.V[A] {
+	return opt.V[A]{Value: w.Value.Value, OK: w.OK && !s.hidden.isDeleted(w.Value.Start)}
 }
 
 // exists reports whether a window that starts after s.base existed before the current record.
@@ -198,9 +209,9 @@ func (s *slidingAggregation[K, A]) exists(start int64) bool {
 
 // put adds r to the result of from and stores that as the window at start.
 func (s *slidingAggregation[K, A]) put(r *flow.Record, start int64, from opt.V[statestore.Row[A]]) error {
-	was, old := opt.V[A]{Value: from.Value.Value, OK: from.OK}, opt.None[A]()
+	was, old := s.resultOf(from), opt.None[A]()
 	update := s.updater.untyped.Next
-	if from.OK && from.Value.Start == start {
+	if was.OK && from.Value.Start == start {
 		old = was
 		if s.updater.untyped.Change != nil {
 			c, err := s.store.Cell(*r.Key.(*K), start)
@@ -221,7 +232,7 @@ func (s *slidingAggregation[K, A]) set(r *flow.Record, start int64, old, now opt
 			return err
 		}
 	}
-	if err := setWindow(s.store, *r.Key.(*K), start, now, ts); err != nil || s.updated == nil {
+	if err := s.write(*r.Key.(*K), start, now, ts); err != nil || s.updated == nil {
 		return err
 	}
 	if s.latest.OK && s.latest.Value.Start == start {
@@ -233,12 +244,16 @@ func (s *slidingAggregation[K, A]) set(r *flow.Record, start int64, old, now opt
 	})
 }
 
-// setWindow stores a result, or deletes the row if there is none.
-func setWindow[K, A any](store *statestore.WindowStore[K, A], key K, start int64, result opt.V[A], ts int64) (err error) {
-	if result.OK {
-		_, err = store.Put(key, start, result.Value, ts)
-	} else {
-		_, err = store.Delete(key, start, ts)
+// write stores the result of a window in the table, or the window in the hidden rows if it has no result.
+func (s *slidingAggregation[K, A]) write(key K, start int64, result opt.V[A], ts int64) (err error) {
+	if s.hidden.deletes(result) {
+		if _, err = s.store.Delete(key, start, ts); err != nil {
+			return err
+		}
+		return s.hidden.put(key, start, result, ts)
+	}
+	if _, err = s.store.Put(key, start, result.Value, ts); err == nil && s.hidden.isDeleted(start) {
+		_, err = s.hidden.store.Delete(key, start, ts)
 	}
 	return err
 }

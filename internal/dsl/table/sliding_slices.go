@@ -3,7 +3,6 @@
 package table
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
@@ -81,7 +80,7 @@ func (s *slidingAggregation[K, A]) findBetween(key K, of startRange, limit int) 
 	if limit > 0 && len(s.found) == ends+limit {
 		s.found, s.skipped = s.found[:ends], opt.Some(startRange{s.found[ends].Start, of.last})
 	}
-	slices.SortFunc(s.found, func(a, b statestore.Row[A]) int { return cmp.Compare(a.Start, b.Start) })
+	slices.SortFunc(s.found, byStart)
 	s.splitFound()
 	return err
 }

@@ -32,10 +32,10 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	def, life := windowStore(in.T, name, keys, values, spec, updater, o)
 	stores := []*plan.Store{def}
 	if spec.IsSliding() {
-		stores = append(stores, standInStore(plan.GraphOf(in.T), name, keys, values, spec))
+		stores = append(stores, addHiddenRows(plan.GraphOf(in.T), name, keys, spec))
 	}
 	w := &timeWindows[K, A]{
-		in: in, name: name, spec: spec, emit: o.Emit, updater: updater, nullKey: keys.IsNull,
+		in: in, name: name, spec: spec, emit: o.Emit, updater: updater, nullKey: keys.IsNull, results: values,
 		need: &oldValueNeed{}, pending: pendingUpdatesFor(o.Emit),
 	}
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, w.build, stores...)
@@ -75,6 +75,7 @@ type timeWindows[K, A any] struct {
 	emit    window.EmitMode
 	updater Updater
 	nullKey func(K) bool // nil if K has no null
+	results serde.Serde[A]
 	need    *oldValueNeed
 	pending *pendingUpdates
 }
@@ -90,7 +91,7 @@ func (w *timeWindows[K, A]) build(env plan.Env, n *plan.Node, next, late flow.En
 	}
 	if w.spec.IsSliding() {
 		s := &slidingAggregation[K, A]{timeAggregation: t, nullValue: flow.NullTest(w.in.Nulls())}
-		s.standIns = statestore.Typed[*statestore.WindowStore[K, A]](env.Store(n.Stores[1].Name))
+		s.hidden = hiddenRows[K, A]{store: statestore.Typed[*statestore.WindowStore[K, []byte]](env.Store(n.Stores[1].Name)), results: w.results}
 		return func(r flow.Record) error { return s.process(&r) }
 	}
 	return func(r flow.Record) error { return t.process(&r) }

@@ -10,11 +10,15 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/internal/testkit/crashsim"
+	"github.com/millrace/millrace/kstream"
+	"github.com/millrace/millrace/ktable"
+	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
 	"github.com/millrace/millrace/window"
@@ -77,6 +81,62 @@ func TestSlidingWindowsAreThoseOfTheModelWithLateRecords(t *testing.T) {
 			if diff := cmp.Diff(sumsOf(m), byRow(d.ReadAll(sums))); diff != "" {
 				t.Fatalf("seed %d, %+v in %s (-model +got):\n%s", seed, h, kind, diff)
 			}
+		}
+	}
+}
+
+// A value that is a multiple of 5 deletes a result, by each of the ways to do so.
+func TestSlidingWindowsAreThoseOfTheModelWithDeletedResults(t *testing.T) {
+	type (
+		windowed = kstream.TimeWindowed[key, value]
+		table    = ktable.KTable[window.Key[key], value]
+	)
+	add := func(sum, v value) value {
+		if v.Value%5 == 0 {
+			return value{}
+		}
+		return opt.Some(sum.Value + v.Value)
+	}
+	for way, aggregate := range map[string]func(*windowed) *table{
+		"null": func(w *windowed) *table { return w.Aggregate("windows", agg.Of(opt.None[int64], add)) },
+		"fold": func(w *windowed) *table {
+			return w.Fold("windows", func(sum opt.V[value], v value) opt.V[value] {
+				return opt.V[value]{Value: add(sum.Value, v), OK: v.Value%5 != 0}
+			})
+		},
+	} {
+		for _, emit := range []window.EmitMode{window.OnUpdate, window.OnCommit, window.OnClose} {
+			t.Run(fmt.Sprint(way, "/", emit), func(t *testing.T) {
+				crashsim.Trials(t, 4, func(t *testing.T, rnd *rand.Rand, cfg crashsim.Config) {
+					r, top := newRule(rnd, "sliding"), processor.NewTopology("app")
+					kstream.FromTable(aggregate(kstream.From(top, input).GroupByKey().Windowed(r.spec).Emit(emit))).
+						Map(func(w window.Key[key], sum opt.V[value]) (key, value) {
+							return opt.Some(fmt.Sprint(rowOf(w))), sum.Value
+						}).To(results)
+					cfg.Partitions = 1
+					run, m := crashsim.New(t, rnd, top, cfg), &model{wait: r.wait, rows: map[row][]int64{}}
+					for _, e := range r.events(rnd) {
+						e = event{"a" + e.key, 1 + rnd.Int64N(1000), e.at}
+						run.Send(input, e.record())
+						m.now = max(m.now, e.at)
+						m.sliding(e, r.size)
+					}
+					run.Idle(ms(2*r.size + r.wait))
+					want, got := map[string]value{}, map[string]value{}
+					for w, values := range m.rows {
+						for _, v := range values {
+							want[fmt.Sprint(w)] = add(want[fmt.Sprint(w)], opt.Some(v))
+						}
+					}
+					for _, r := range run.Read(results) {
+						got[r.Key.Value] = r.Value
+					}
+					deleted := func(_ string, sum value) bool { return !sum.OK }
+					if diff := cmp.Diff(want, got, cmpopts.IgnoreMapEntries(deleted)); diff != "" {
+						t.Fatalf("%+v (-model +got):\n%s", r, diff)
+					}
+				})
+			})
 		}
 	}
 }
