@@ -45,6 +45,24 @@ func TestOutputsAreComparedByKey(t *testing.T) {
 	}
 }
 
+func TestOnlyAnOpenWindowMayBeMissing(t *testing.T) {
+	right, wrong := outcome{records: 1, hash: 1}, outcome{records: 1, hash: 2}
+	want := map[string]outcome{"closed": right, "open": {records: 1, hash: 1, open: true}}
+	for _, tc := range []struct {
+		got   map[string]outcome
+		equal bool
+	}{
+		{map[string]outcome{"closed": right, "open": right}, true},
+		{map[string]outcome{"closed": right}, true},
+		{map[string]outcome{"closed": right, "open": wrong}, false},
+		{map[string]outcome{"open": right}, false},
+	} {
+		if err := difference(tc.got, want); (err == nil) != tc.equal {
+			t.Errorf("difference(%v) = %v", tc.got, err)
+		}
+	}
+}
+
 func TestArgumentsSelectAGroup(t *testing.T) {
 	for _, tc := range []struct{ args, sides, other, want string }{
 		{"", "", "", "ordinary []"},

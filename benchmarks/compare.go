@@ -22,6 +22,7 @@ import (
 type outcome struct {
 	records int
 	hash    uint64
+	open    bool // in an expected outcome: the key's window need not have closed, so the output may lack the key
 }
 
 // check compares the output topic id with want, and returns its number of records.
@@ -93,13 +94,18 @@ func (w workload) addResult(all map[string]outcome, key, value []byte) {
 	}
 	h := fnv.New64a()
 	_, _ = h.Write(append(binary.BigEndian.AppendUint64(nil, was.hash), value...)) // never fails
-	all[string(key)] = outcome{was.records + 1, h.Sum64()}
+	all[string(key)] = outcome{records: was.records + 1, hash: h.Sum64()}
 }
 
 // expected computes a query's outcomes naively.
 func expected(w workload) map[string]outcome {
 	all := map[string]outcome{}
 	w.query.Expected(w.input.events, func(key, value []byte) { w.addResult(all, key, value) })
+	for key := range w.query.Open(w.input.events) {
+		x := all[key]
+		x.open = true
+		all[key] = x
+	}
 	return all
 }
 
@@ -107,7 +113,7 @@ func expected(w workload) map[string]outcome {
 func difference(got, want map[string]outcome) error {
 	wrong, example := 0, ""
 	for key, x := range want {
-		if y := got[key]; x != y {
+		if y, ok := got[key]; (ok || !x.open) && (x.records != y.records || x.hash != y.hash) {
 			wrong++
 			example = fmt.Sprintf("key %x has other values (%d records, want %d)", key, y.records, x.records)
 		}

@@ -30,14 +30,15 @@ type nexmarkRow struct {
 func nexmarkWorkloads(scale float64, names []string) (selected []workload, err error) {
 	var known []string
 	for _, q := range nexmark.Queries() {
-		g := nexmark.Generator{Seed: 1, Events: max(5000, int(float64(q.Events)*scale)), Rate: 10_000, Start: base}
+		g := nexmark.Generator{Seed: 1, Events: max(5000, int(float64(q.Events)*scale)), Rate: 10_000, Start: base, Tail: 2000}
 		g.Population = q.Population * int64(g.Events) / int64(q.Events)
 		var inputs [2]input
 		for i, kind := range q.Reads {
 			inputs[i] = input{records: g.Count(kind), events: g, kind: kind}
 		}
+		cached := q.Output == nexmark.Cached || q.Output == nexmark.Windows
 		if known = append(known, q.Name); len(names) == 0 || slices.Contains(names, q.Name) {
-			selected = append(selected, workload{topology: q.Name, query: &q, cached: q.Output == nexmark.Cached, input: inputs[0], second: inputs[1]})
+			selected = append(selected, workload{topology: q.Name, query: &q, cached: cached, input: inputs[0], second: inputs[1]})
 		}
 	}
 	for _, name := range names {
@@ -170,5 +171,7 @@ func writeNexmark(r *report, rows []nexmarkRow) {
 	heading(b, "CPU time in µs per record read, in the cheapest warm repetition",
 		"| Query | Side | CPU time | Engine | Broker | JIT, not counted | Ratio to Flink | Ratio to Kafka Streams | Engine MiB | Records read | Written |",
 		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
-	b.WriteString(table.String() + "\nThe number of records written depends on the number of commits. Flink writes a window's result only when the window closes.\n")
+	b.WriteString(table.String() + "\nThe number of records written depends on the number of commits. " +
+		"In q5, q7, q8, q11 and q12, Millrace and Flink emit a window when it closes, and Kafka Streams emits updates. " +
+		"In q17, only Flink waits for the close.\n")
 }

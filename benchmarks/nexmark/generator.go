@@ -49,7 +49,14 @@ type Generator struct {
 	// Population, unless 0, limits the IDs to this many persons and three times as many auctions. Later events reuse
 	// the IDs, and so update table rows.
 	Population int64
+
+	// Tail is the number of events, at the end, that come after a pause. They close the windows of all earlier events.
+	// It is a multiple of 50.
+	Tail int
 }
+
+// pause is longer than a window or the gap of a session, plus its grace period.
+const pause = time.Minute
 
 // A Record is an encoded event.
 type Record struct {
@@ -98,6 +105,9 @@ func events[E any](g Generator, k Kind, next func(draw) E) iter.Seq[E] {
 		for i := range int64(g.Count(k)) {
 			d.index, d.round = i, i/n
 			d.time = g.Start + (d.round*round+first+i%n)*1000/g.Rate
+			if d.round >= int64((g.Events-g.Tail)/round) {
+				d.time += pause.Milliseconds()
+			}
 			if !yield(next(d)) {
 				return
 			}

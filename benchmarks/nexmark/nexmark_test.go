@@ -73,9 +73,14 @@ func TestQueriesEqualTheNaiveComputation(t *testing.T) {
 	for _, q := range nexmark.Queries() {
 		t.Run(q.Name, func(t *testing.T) {
 			for _, seed := range testkit.Seeds(t, seeds) {
-				g := nexmark.Generator{Seed: seed, Events: 15_000, Rate: 500, Start: start, Population: min(q.Population, 70)}
+				g := nexmark.Generator{Seed: seed, Events: 15_000, Rate: 500, Start: start, Population: min(q.Population, 70), Tail: 500}
 				got, want := run(t, q, g), results{}
 				q.Expected(g, func(key, value []byte) { want.add(q, key, value) })
+				for key := range q.Open(g) {
+					if got[key] == nil {
+						delete(want, key)
+					}
+				}
 				if len(got) != len(want) || len(want) < 3 {
 					t.Errorf("seed %d: %d keys, want %d and at least 3", seed, len(got), len(want))
 				}

@@ -21,10 +21,6 @@ import (
 const (
 	period = 10 * time.Second // the size of windows, and the gap of sessions
 	day    = 24 * time.Hour
-
-	// drift is the grace period of windows after a repartition topic. While a program catches up, its tasks are minutes
-	// apart in event time, and the repartition topic mixes their records.
-	drift = time.Hour
 )
 
 var onCommit = ktable.Emit(window.OnCommit)
@@ -90,7 +86,7 @@ func categoryPrices(t *processor.Topology, in topics, out string) {
 // hotItems is query 5: the auction with the most bids in each hopping window, by the window's start.
 func hotItems(t *processor.Topology, in topics, out string) {
 	counts := kstream.From(t, in.bids).GroupByKey().
-		Windowed(window.Hopping(period, 2*time.Second).Grace(0)).Emit(window.OnCommit).
+		Windowed(window.Hopping(period, 2*time.Second).Grace(0)).Emit(window.OnClose).
 		Count("counts")
 	kstream.FromTable(counts).
 		Map(func(w window.Key[int64], n opt.V[int64]) (int64, tally) {
@@ -147,7 +143,7 @@ func highestBid(t *processor.Topology, in topics, out string) {
 		return a
 	}
 	ofAuctions := kstream.From(t, in.bids).GroupByKey().
-		Windowed(window.Tumbling(period).Grace(0)).Emit(window.OnCommit).
+		Windowed(window.Tumbling(period).Grace(0)).Emit(window.OnClose).
 		Reduce("of-auctions", higher)
 	kstream.FromTable(ofAuctions).
 		Map(func(w window.Key[int64], b opt.V[bid]) (int64, bid) { return w.Start, b.Value }).
@@ -159,11 +155,16 @@ func highestBid(t *processor.Topology, in topics, out string) {
 // newSellers is query 8: the persons who open an auction in the tumbling window in which they register.
 func newSellers(t *processor.Topology, in topics, out string) {
 	start := func(at int64) int64 { return at - at%period.Milliseconds() }
-	opened := kstream.From(t, in.auctions).
-		Map(func(_ int64, a auction) (int64, int64) { return a.Seller, start(a.Time) })
+	auctions := kstream.From(t, in.auctions).
+		Map(func(id int64, a auction) (int64, int64) { return a.Seller, id }).
+		GroupByKey(kstream.Named("by-seller")).
+		Windowed(window.Tumbling(period).Grace(0)).Emit(window.OnClose).
+		Count("auctions")
+	opened := kstream.FromTable(auctions).
+		Map(func(w window.Key[int64], _ opt.V[int64]) (int64, int64) { return w.Key, w.Start })
 	kstream.From(t, in.persons).
 		MapValues(func(p person) newcomer { return newcomer{Window: start(p.Time), Name: p.Name} }).
-		Join("sellers", opened, window.Within(period).Grace(drift), func(n newcomer, opened int64) opt.V[newcomer] {
+		Join("sellers", opened, window.Within(period).Grace(0), func(n newcomer, opened int64) opt.V[newcomer] {
 			return opt.V[newcomer]{Value: n, OK: n.Window == opened}
 		}).
 		Filter(func(_ int64, n opt.V[newcomer]) bool { return n.OK }).
@@ -198,14 +199,14 @@ func offerOf(b bid) offer { return offer{Bidder: b.Bidder, Price: b.Price, Time:
 
 // userSessions is query 11: the number of bids in each session of a bidder.
 func userSessions(t *processor.Topology, in topics, out string) {
-	byBidder(t, in).Sessions(window.Session(period).Grace(drift)).Emit(window.OnCommit).
+	byBidder(t, in).Sessions(window.Session(period).Grace(0)).Emit(window.OnClose).
 		Count("counts").
 		To(topic.Sessions[int64, int64](out))
 }
 
 // userWindows is query 12, by event time: the number of bids of a bidder in each tumbling window.
 func userWindows(t *processor.Topology, in topics, out string) {
-	byBidder(t, in).Windowed(window.Tumbling(period).Grace(drift)).Emit(window.OnCommit).
+	byBidder(t, in).Windowed(window.Tumbling(period).Grace(0)).Emit(window.OnClose).
 		Count("counts").
 		To(topic.Windowed[int64, int64](out, period))
 }
