@@ -133,6 +133,26 @@ func (Offer) Serde() (any, error) {
 	})
 }
 
+func (l Lot) append(dst []byte) []byte { return texts(numbers(dst, l.Seller), l.Item) }
+
+// Serde implements [serde.Provider].
+func (Lot) Serde() (any, error) {
+	return encoding("lot", Lot.append, func(src []byte) (Lot, error) {
+		r := reader{rest: src}
+		return Lot{r.number(), r.text()}, r.end()
+	})
+}
+
+func (s Seller) append(dst []byte) []byte { return texts(dst, s.Name, s.City, s.State) }
+
+// Serde implements [serde.Provider].
+func (Seller) Serde() (any, error) {
+	return encoding("seller", Seller.append, func(src []byte) (Seller, error) {
+		r := reader{rest: src}
+		return Seller{r.text(), r.text(), r.text()}, r.end()
+	})
+}
+
 func (l Listing) append(dst []byte) []byte { return texts(dst, l.Item, l.Name, l.City, l.State) }
 
 // Serde implements [serde.Provider].

@@ -38,6 +38,15 @@ type Sale struct {
 // RecentSales are the sales of a seller, the last to expire first.
 type RecentSales []Sale
 
+// A Lot has the fields of an auction that a listing needs.
+type Lot struct {
+	Seller int64
+	Item   string
+}
+
+// A Seller has the fields of a person that a listing needs.
+type Seller struct{ Name, City, State string }
+
 // A Listing is an item with its seller.
 type Listing struct{ Item, Name, City, State string }
 

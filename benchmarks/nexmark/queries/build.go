@@ -19,6 +19,8 @@ type (
 	offer       = nexmark.Offer
 	sale        = nexmark.Sale
 	recentSales = nexmark.RecentSales
+	lot         = nexmark.Lot
+	seller      = nexmark.Seller
 	listing     = nexmark.Listing
 	total       = nexmark.Total
 	tally       = nexmark.Tally

@@ -57,19 +57,19 @@ func earlySelection(t *processor.Topology, in topics, out string) {
 
 // localItems is query 3: the auctions of one category whose seller lives in one of three states.
 func localItems(t *processor.Topology, in topics, out string) {
-	locals := kstream.From(t, in.persons).
-		Filter(func(_ int64, p person) bool { return p.State == "OR" || p.State == "ID" || p.State == "CA" }).
-		ToTable("locals")
-	kstream.From(t, in.auctions).
-		Filter(func(_ int64, a auction) bool { return a.Category == 10 }).
-		ToTable("items").
-		JoinForeign("sellers", locals, sellerOf, listingOf).
-		To(topic.Of[int64, listing](out))
+	listings(
+		kstream.From(t, in.auctions).Filter(func(_ int64, a auction) bool { return a.Category == 10 }),
+		kstream.From(t, in.persons).Filter(func(_ int64, p person) bool { return p.State == "OR" || p.State == "ID" || p.State == "CA" }),
+	).To(topic.Of[int64, listing](out))
 }
 
-func sellerOf(_ int64, a auction) int64 { return a.Seller }
-func listingOf(a auction, p person) listing {
-	return listing{Item: a.Item, Name: p.Name, City: p.City, State: p.State}
+// listings joins each auction with its seller. Both tables keep only the fields that the join reads.
+func listings(auctions *kstream.KStream[int64, auction], persons *kstream.KStream[int64, person]) *ktable.KTable[int64, listing] {
+	sellers := persons.MapValues(func(p person) seller { return seller{Name: p.Name, City: p.City, State: p.State} }).ToTable("sellers")
+	return auctions.MapValues(func(a auction) lot { return lot{Seller: a.Seller, Item: a.Item} }).ToTable("lots").
+		JoinForeign("listings", sellers, func(_ int64, l lot) int64 { return l.Seller }, func(l lot, s seller) listing {
+			return listing{Item: l.Item, Name: s.Name, City: s.City, State: s.State}
+		})
 }
 
 // categoryPrices is query 4: the average winning price of each category.
@@ -250,14 +250,13 @@ func lastBid(t *processor.Topology, in topics, out string) {
 
 // tableJoin joins two tables: each auction with its latest bid.
 func tableJoin(t *processor.Topology, in topics, out string) {
-	ktable.From(t, "auctions", in.auctions).
-		Join(ktable.From(t, "bids", in.bids), func(a auction, b bid) sale { return sale{Terms: termsOf(a), Offer: offerOf(b)} }).
+	offers := kstream.From(t, in.bids).MapValues(offerOf).ToTable("offers")
+	kstream.From(t, in.auctions).MapValues(termsOf).ToTable("terms").
+		Join(offers, func(a terms, b offer) sale { return sale{Terms: a, Offer: b} }).
 		To(topic.Of[int64, sale](out))
 }
 
 // foreignKeyJoin joins each auction with its seller, while the rows of both tables change.
 func foreignKeyJoin(t *processor.Topology, in topics, out string) {
-	ktable.From(t, "auctions", in.auctions).
-		JoinForeign("sellers", ktable.From(t, "persons", in.persons), sellerOf, listingOf).
-		To(topic.Of[int64, listing](out))
+	listings(kstream.From(t, in.auctions), kstream.From(t, in.persons)).To(topic.Of[int64, listing](out))
 }

@@ -23,7 +23,10 @@ import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.Windowed;
 import org.apache.kafka.streams.kstream.WindowedSerdes;
 
-/** The programs of benchmarks/nexmark/queries, with the same operators. The record cache replaces window.OnCommit. */
+/**
+ * The programs of benchmarks/nexmark/queries, with the same final results. The record cache replaces window.OnCommit and
+ * window.OnClose. A repartition topic mixes the records of tasks that are minutes apart, so windows after one need DRIFT.
+ */
 record Nexmark(StreamsBuilder builder, String prefix, String output) implements NexmarkModel {
   private static final Duration PERIOD = Duration.ofSeconds(10);
   private static final Duration DAY = Duration.ofDays(1);
@@ -48,9 +51,8 @@ record Nexmark(StreamsBuilder builder, String prefix, String output) implements 
           .mapValues(bytes -> BID.deserializer().deserialize(null, bytes).price())
           .to(output, Produced.with(LONG, LONG));
       case "q3" -> listings(
-          auctions().filter((id, a) -> a.category() == 10).toTable(Materialized.with(LONG, AUCTION)),
-          persons().filter((id, p) -> p.state().equals("OR") || p.state().equals("ID") || p.state().equals("CA"))
-              .toTable(Materialized.with(LONG, PERSON)));
+          auctions().filter((id, a) -> a.category() == 10),
+          persons().filter((id, p) -> p.state().equals("OR") || p.state().equals("ID") || p.state().equals("CA")));
       case "q4" -> winners()
           .groupBy((id, s) -> KeyValue.pair(s.category(), s), Grouped.with("by-category", LONG, SALE))
           .aggregate(() -> new Total(0, 0),
@@ -101,10 +103,10 @@ record Nexmark(StreamsBuilder builder, String prefix, String output) implements 
           .groupBy((auction, b) -> new Interest(b.bidder(), b.auction()), Grouped.with("by-interest", INTEREST, BID))
           .reduce((a, b) -> b)
           .toStream().to(output, Produced.with(INTEREST, BID));
-      case "table-join" -> table("-auctions", AUCTION)
-          .join(table("-bids", BID), (a, b) -> sale(terms(a), offer(b)))
+      case "table-join" -> auctions().mapValues(Nexmark::terms).toTable(Materialized.with(LONG, TERMS))
+          .join(bids().mapValues(Nexmark::offer).toTable(Materialized.with(LONG, OFFER)), Nexmark::sale)
           .toStream().to(output, Produced.with(LONG, SALE));
-      case "foreign-key-join" -> listings(table("-auctions", AUCTION), table("-persons", PERSON));
+      case "foreign-key-join" -> listings(auctions(), persons());
       default -> throw new IllegalArgumentException("no topology " + query);
     }
   }
@@ -121,12 +123,11 @@ record Nexmark(StreamsBuilder builder, String prefix, String output) implements 
     return builder.stream(prefix + "-bids", Consumed.with(LONG, BID));
   }
 
-  private <V> KTable<Long, V> table(String suffix, Serde<V> values) {
-    return builder.table(prefix + suffix, Consumed.with(LONG, values));
-  }
-
-  private void listings(KTable<Long, Auction> auctions, KTable<Long, Person> persons) {
-    auctions.join(persons, (Auction a) -> a.seller(), (a, p) -> new Listing(a.item(), p.name(), p.city(), p.state()))
+  private void listings(KStream<Long, Auction> auctions, KStream<Long, Person> persons) {
+    KTable<Long, Seller> sellers =
+        persons.mapValues(p -> new Seller(p.name(), p.city(), p.state())).toTable(Materialized.with(LONG, SELLER));
+    auctions.mapValues(a -> new Lot(a.seller(), a.item())).toTable(Materialized.with(LONG, LOT))
+        .join(sellers, (Lot l) -> l.seller(), (l, s) -> new Listing(l.item(), s.name(), s.city(), s.state()))
         .toStream().to(output, Produced.with(LONG, LISTING));
   }
 

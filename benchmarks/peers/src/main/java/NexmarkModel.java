@@ -44,6 +44,18 @@ interface NexmarkModel {
       v -> ByteBuffer.allocate(24).putLong(v.bidder).putLong(v.price).putLong(v.time),
       b -> new Offer(b.getLong(), b.getLong(), b.getLong()));
 
+  record Lot(long seller, String item) {}
+
+  Serde<Lot> LOT = serde(
+      v -> withTexts(1, v.item).putLong(v.seller),
+      b -> new Lot(b.getLong(), text(b)));
+
+  record Seller(String name, String city, String state) {}
+
+  Serde<Seller> SELLER = serde(
+      v -> withTexts(0, v.name, v.city, v.state),
+      b -> new Seller(text(b), text(b), text(b)));
+
   record Listing(String item, String name, String city, String state) {}
 
   Serde<Listing> LISTING = serde(
