@@ -5,6 +5,7 @@ package statestore
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/internal/statestore/keyenc"
 	"github.com/millrace/millrace/internal/statestore/slab"
@@ -150,15 +151,15 @@ func (s *timedCore) NextRelease() int64 {
 	return max(next, min(k.released, math.MaxInt64-1)+1)
 }
 
-// parseRow splits the stored key of a row into its parts.
-func (s *timedCore) parseRow(row []byte) (key []byte, time, rest int64, err error) {
+// parseRow splits the stored key of a row into its parts. The key aliases row or dst, which may be nil.
+func (s *timedCore) parseRow(dst, row []byte) (key []byte, time, rest int64, err error) {
 	switch layout := s.clock.rows.(type) {
 	case keyenc.Window:
 		var seq uint32
-		key, time, seq, err = layout.Parse(nil, row)
+		key, time, seq, err = layout.Parse(dst, row)
 		rest = int64(seq)
 	case keyenc.Session:
-		key, time, rest, err = layout.Parse(nil, row)
+		key, time, rest, err = layout.Parse(dst, row)
 	}
 	if err != nil {
 		err = fmt.Errorf("key %x: %w: %w", row, ErrDamaged, err)
@@ -192,10 +193,12 @@ func (s *timedCore) remove(e *entry, timestamp int64) bool {
 	return ok
 }
 
-// eachDirtyRow is like eachDirty, but passes the parts of each changed row's key.
+// eachDirtyRow is like eachDirty, but passes the parts of each changed row's key, valid during the call.
 func (s *timedCore) eachDirtyRow(fn func(key []byte, time, rest int64, e *entry) error) error {
+	var unescaped []byte
 	return s.eachDirty(func(row []byte, e *entry) error {
-		key, time, rest, err := s.parseRow(row)
+		unescaped = slices.Grow(unescaped, len(row))
+		key, time, rest, err := s.parseRow(unescaped, row)
 		if err != nil {
 			return s.failed(err)
 		}

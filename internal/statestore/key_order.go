@@ -63,7 +63,7 @@ func escaped(key []byte) []byte {
 	if key == nil {
 		return nil
 	}
-	return keyenc.Escape(append(make([]byte, 0, 2*len(key)+2), key...), 0)
+	return keyenc.AppendEscaped(make([]byte, 0, 2*len(key)+2), key)
 }
 
 // escapedBounds returns the escaped form of the bounds. Without bounds, the keys are scanned in the order of the

@@ -242,7 +242,7 @@ func (s *ListStore[K, V]) ends(key K) (*Cell[listRow[V]], error) {
 	if err != nil {
 		return nil, err
 	}
-	s.head = keyenc.Escape(append(s.head[:0], b...), 0)
+	s.head = keyenc.AppendEscaped(s.head[:0], b)
 	c, err := s.row(listLast)
 	if err == nil && c.OK && c.Value.tail == 0 {
 		err = s.c.failed(fmt.Errorf("ends of list %x: %w", s.head, ErrDamaged))

@@ -80,7 +80,7 @@ func (t *timedScan) next(rows *rowScan) (key []byte, same, ok bool) {
 		return nil, false, false
 	}
 	var err error
-	key, t.time, t.rest, err = t.store.parseRow(rows.key)
+	key, t.time, t.rest, err = t.store.parseRow(nil, rows.key)
 	rows.fail(err)
 	return key, false, err == nil
 }

@@ -20,6 +20,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 )
 
 // ErrBad means that bytes are not a valid key of the layout.
@@ -41,7 +42,7 @@ func AppendTime(dst []byte, t int64) []byte {
 // Time decodes a time written by AppendTime. b must have at least 8 bytes.
 func Time(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ flipSign) }
 
-// AppendEscaped appends key, escaped and terminated.
+// AppendEscaped appends key, escaped and terminated. The two slices must not overlap.
 func AppendEscaped(dst, key []byte) []byte {
 	le, at, n := binary.LittleEndian, len(dst), len(key)
 	if n >= 8 && n <= 16 && at+n+2 <= cap(dst) { // the key fits into two words
@@ -53,59 +54,45 @@ func AppendEscaped(dst, key []byte) []byte {
 			return dst
 		}
 	}
-	return Escape(append(dst, key...), at)
+	if n <= shortKey {
+		return appendShort(dst, key)
+	}
+	for end := nextZero(key); end >= 0; end = nextZero(key) {
+		dst, key = append(append(dst, key[:end]...), zero, escaped), key[end+1:]
+	}
+	return append(append(dst, key...), zero, ended)
 }
 
 // hasZero reports whether a byte of word is zero.
 func hasZero(word uint64) bool { return (word-0x0101010101010101)&^word&0x8080808080808080 != 0 }
 
-// Escape escapes b[from:] in place, and terminates it.
-func Escape(b []byte, from int) []byte {
-	if len(b)-from <= shortKey {
-		return escapeShort(b, from)
-	}
-	if n := bytes.Count(b[from:], []byte{zero}); n > 0 {
-		b = spread(b, from, n)
-	}
-	return append(b, zero, ended)
-}
-
 // shortKey is the length up to which a key is escaped byte by byte. Numbers are short, and mostly zeros.
-const shortKey = 8
+const shortKey = 16
 
-// escapeShort is Escape without a branch that depends on the bytes.
-func escapeShort(b []byte, from int) []byte {
-	var out [4 * shortKey]byte // a power of two, so that a mask replaces the bounds checks
-	n := 0
-	for _, c := range b[from:] {
-		out[n&(len(out)-1)], out[(n+1)&(len(out)-1)] = c, escaped
+// appendShort is AppendEscaped without a branch that depends on the bytes.
+func appendShort(dst, key []byte) []byte {
+	n, most := len(dst), 2*len(key)+2
+	dst = slices.Grow(dst, most)[:n+most]
+	for _, c := range key {
+		dst[n], dst[n+1] = c, escaped
 		n += 1 + int((uint32(c)-1)>>31) // keep the escape byte only after a zero
 	}
-	out[n], out[n+1] = zero, ended
-	return append(b[:from], out[:n+2]...)
+	dst[n], dst[n+1] = zero, ended
+	return dst[:n+2]
 }
 
-// spread inserts the escape byte after each of the n zeros of b[from:], working backward.
-func spread(b []byte, from, n int) []byte {
-	read := len(b) - 1
-	for range n {
-		b = append(b, 0)
+// nextZero returns the index of the first zero of b, or -1. In a number, zeros follow each other and need no search.
+func nextZero(b []byte) int {
+	if len(b) > 0 && b[0] == zero {
+		return 0
 	}
-	for write := len(b) - 1; read >= from; read-- {
-		if b[read] == zero {
-			b[write] = escaped
-			write--
-		}
-		b[write] = b[read]
-		write--
-	}
-	return b
+	return bytes.IndexByte(b, zero)
 }
 
 // Unescape reads an escaped key from the front of b. If the key has no zeros, the result aliases b. Otherwise it
 // overwrites dst, which may be nil.
 func Unescape(dst, b []byte) (key, rest []byte, err error) {
-	end := bytes.IndexByte(b, zero)
+	end := nextZero(b)
 	if end >= 0 && end+1 < len(b) && b[end+1] == ended {
 		return b[:end:end], b[end+2:], nil
 	}
@@ -114,7 +101,9 @@ func Unescape(dst, b []byte) (key, rest []byte, err error) {
 		if end < 0 || end+1 >= len(b) {
 			return nil, nil, ErrBad
 		}
-		dst = append(dst, b[:end]...)
+		if end > 0 {
+			dst = append(dst, b[:end]...)
+		}
 		mark := b[end+1]
 		b = b[end+2:]
 		switch mark {
@@ -125,6 +114,6 @@ func Unescape(dst, b []byte) (key, rest []byte, err error) {
 		default:
 			return nil, nil, ErrBad
 		}
-		end = bytes.IndexByte(b, zero)
+		end = nextZero(b)
 	}
 }

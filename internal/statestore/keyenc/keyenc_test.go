@@ -179,7 +179,7 @@ func FuzzParse(f *testing.F) {
 		}
 		_, _ = s.AppendChangelog(nil, b)
 		if key, seq, err := keyenc.ParseList(nil, b); err == nil {
-			again := keyenc.AppendTime(keyenc.Escape(append([]byte(nil), key...), 0), int64(seq^1<<63))
+			again := keyenc.AppendTime(keyenc.AppendEscaped(nil, key), int64(seq^1<<63))
 			if !bytes.Equal(again, b) {
 				t.Fatalf("list % x is % x again", b, again)
 			}
@@ -214,5 +214,40 @@ func TestASegmentBeginsAtAMultipleOfItsLength(t *testing.T) {
 				t.Fatalf("SegmentOf(%d, %d) = %d, want %d", at, length, got, want)
 			}
 		}
+	}
+}
+
+func TestKeysOfNumbersReachTheChangelogWithoutAllocations(t *testing.T) {
+	r, buf := row{key: "\x00\x00\x00\x00\x00\x01\x00\x07", time: 120_001, start: 5}, make([]byte, 0, 64)
+	window, session := keyenc.Window{Segment: 60_000}, keyenc.Session(60_000)
+	for l, stored := range map[layout][]byte{window: r.window(window), session: r.session(session)} {
+		var got []byte
+		allocations := testing.AllocsPerRun(10, func() { got, _ = l.AppendChangelog(append(buf, "earlier"...), stored) })
+		if want := "earlier" + changelog(t, l, stored); string(got) != want || allocations > 0 {
+			t.Errorf("%T: AppendChangelog = %x with %g allocations, want %x with none", l, got, allocations, want)
+		}
+	}
+}
+
+func BenchmarkKeys(b *testing.B) {
+	w, stored, logged := keyenc.Window{Segment: 60_000}, make([]byte, 0, 256), make([]byte, 0, 256)
+	for _, c := range [][2]string{
+		{"number", "\x00\x00\x00\x00\x00\x00\x12\x34"},
+		{"word", "oslo"},
+		{"text", "customer-0001234-of-region-north"},
+		{"number and text", "\x00\x00\x00\x00\x00\x00\x12\x34customer-0001234-of-region-north"},
+	} {
+		key := []byte(c[1])
+		b.Run(c[0]+"/store", func(b *testing.B) {
+			for b.Loop() {
+				w.Append(stored, key, 120_000, 0)
+			}
+		})
+		b.Run(c[0]+"/changelog", func(b *testing.B) {
+			row := w.Append(stored, key, 120_000, 0)
+			for b.Loop() {
+				_, _ = w.AppendChangelog(logged, row)
+			}
+		})
 	}
 }

@@ -99,7 +99,7 @@ func (w Window) Parse(dst, b []byte) (key []byte, start int64, seq uint32, err e
 
 // AppendChangelog appends the changelog's key of a row to dst.
 func (w Window) AppendChangelog(dst, b []byte) ([]byte, error) {
-	key, start, seq, err := w.Parse(nil, b)
+	key, start, seq, err := w.Parse(dst[len(dst):], b)
 	if err != nil {
 		return dst, err
 	}
@@ -165,7 +165,7 @@ func (s Session) Parse(dst, b []byte) (key []byte, end, start int64, err error) 
 
 // AppendChangelog appends the changelog's key of a row to dst.
 func (s Session) AppendChangelog(dst, b []byte) ([]byte, error) {
-	key, end, start, err := s.Parse(nil, b)
+	key, end, start, err := s.Parse(dst[len(dst):], b)
 	if err != nil {
 		return dst, err
 	}
