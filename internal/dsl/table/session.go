@@ -187,6 +187,7 @@ func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.
 		}
 		update = s.updater.ofCell(c, &old)
 	}
+	result := s.updater.apply(update, old, r.Value) // first, so that the sessions remain if it panics
 	grown := now.start != r.Timestamp || now.end != r.Timestamp
 	var before opt.V[A]
 	for _, j := range s.joined {
@@ -206,7 +207,6 @@ func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.
 			return err
 		}
 	}
-	result := s.updater.apply(update, old, r.Value)
 	if result.OK {
 		if _, err := s.store.Put(*r.Key.(*K), now.start, now.end, result.Value, now.end); err != nil {
 			return err
