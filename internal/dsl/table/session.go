@@ -195,6 +195,9 @@ func (s *sessionAggregation[K, A]) replace(r *flow.Record, now session, old opt.
 			before = opt.Some(j.Value)
 			break
 		}
+		if s.updated == nil && now == (session{j.Start, j.End}) { // no operator sees the deletion, and Put overwrites the row
+			continue
+		}
 		if _, err := s.store.Remove(*r.Key.(*K), j.Start, j.End, j.End); err != nil {
 			return err
 		}
