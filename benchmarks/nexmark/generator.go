@@ -55,8 +55,8 @@ type Generator struct {
 	Tail int
 }
 
-// pause is longer than a window or the gap of a session, plus its grace period.
-const pause = time.Minute
+// pause is longer than a window, and than the gap of a session.
+const pause = 11 * time.Second
 
 // A Record is an encoded event.
 type Record struct {

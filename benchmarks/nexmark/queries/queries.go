@@ -152,7 +152,8 @@ func highestBid(t *processor.Topology, in topics, out string) {
 		To(topic.Of[int64, bid](out))
 }
 
-// newSellers is query 8: the persons who open an auction in the tumbling window in which they register.
+// newSellers is query 8: the persons who open an auction in the tumbling window in which they register. The
+// join has a grace period because a person may arrive before the auction that closes the previous window.
 func newSellers(t *processor.Topology, in topics, out string) {
 	start := func(at int64) int64 { return at - at%period.Milliseconds() }
 	auctions := kstream.From(t, in.auctions).
@@ -164,7 +165,7 @@ func newSellers(t *processor.Topology, in topics, out string) {
 		Map(func(w window.Key[int64], _ opt.V[int64]) (int64, int64) { return w.Key, w.Start })
 	kstream.From(t, in.persons).
 		MapValues(func(p person) newcomer { return newcomer{Window: start(p.Time), Name: p.Name} }).
-		Join("sellers", opened, window.Within(period).Grace(0), func(n newcomer, opened int64) opt.V[newcomer] {
+		Join("sellers", opened, window.Within(period).Grace(period), func(n newcomer, opened int64) opt.V[newcomer] {
 			return opt.V[newcomer]{Value: n, OK: n.Window == opened}
 		}).
 		Filter(func(_ int64, n opt.V[newcomer]) bool { return n.OK }).
