@@ -174,7 +174,7 @@ func (k *kafkaTools) groups() {
 		"eager":       {"group.protocol=classic", "partition.assignment.strategy=org.apache.kafka.clients.consumer.RangeAssignor"},
 		"cooperative": {"group.protocol=classic", "partition.assignment.strategy=org.apache.kafka.clients.consumer.CooperativeStickyAssignor"},
 		"consumer":    {"group.protocol=consumer"},
-		"static":      {"group.protocol=classic", "group.instance.id=one"},
+		"static":      {"group.protocol=classic", "group.instance.id=one", "session.timeout.ms=600000"}, // it is described much later
 	} {
 		args := []string{"--topic", "tools-times", "--group", "tools-" + name, "--from-beginning", "--max-messages", "60", "--timeout-ms", "60000"}
 		for _, p := range properties {
