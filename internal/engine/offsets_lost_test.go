@@ -223,7 +223,7 @@ func TestTheHeaderOfACommitNamesSlicesInMetadataOfVersion1(t *testing.T) {
 				Windowed(window.Hopping(time.Minute, time.Second)).Emit(window.OnClose).Count("n")
 		}))
 		c.Append("in", 0, plan.Raw{Key: []byte("k"), Value: []byte("v"), Timestamp: 70_000})
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // virtual time, for a commit on each side of the repartition topic
 		if err := closeApp(a); err != nil {
 			t.Fatal(err)
 		}

@@ -85,7 +85,7 @@ func TestSlidingWindowsAreThoseOfTheModelWithLateRecords(t *testing.T) {
 	}
 }
 
-// A value that is a multiple of 5 deletes a result, by each of the ways to do so.
+// A value that is a multiple of 5 deletes a result: by a null, or by Fold.
 func TestSlidingWindowsAreThoseOfTheModelWithDeletedResults(t *testing.T) {
 	type (
 		windowed = kstream.TimeWindowed[key, value]
