@@ -16,11 +16,13 @@ type BackingStore interface {
 	// Iterate opens an iterator over a snapshot of the keys in [lower, upper). A nil bound leaves that end open. The
 	// iterator must be closed.
 	Iterate(lower, upper []byte, o Order) (Iterator, error)
+	// IterateIndex is Iterate for the entries of secondary indexes. They have a key space of their own: see [Write].
+	IterateIndex(lower, upper []byte, o Order) (Iterator, error)
 	// Apply writes w and the header atomically. Neither is durable before Flush, but a crash never keeps one without
 	// the other.
 	Apply(w *Writes, h Header) error
-	// Load is Apply for bulk changes, such as a restore. w must be sorted by key, without duplicate keys or range
-	// deletions. The changes may be durable at once.
+	// Load is Apply for bulk changes, such as a restore. w must be sorted by key, with index entries last, and without
+	// duplicate keys or range deletions. The changes may be durable at once.
 	Load(w *Writes, h Header) error
 	// Header returns the header of the last Apply or Load, or false if there was none.
 	Header() (Header, bool, error)
@@ -34,7 +36,7 @@ type BackingStore interface {
 	Checkpoint(dir string) error
 }
 
-// A Counted is a [BackingStore] that can estimate its number of keys without reading them.
+// A Counted is a [BackingStore] that can estimate its number of keys, index entries included, without reading them.
 type Counted interface {
 	About() int64
 }
@@ -72,8 +74,8 @@ type Iterator interface {
 	Key() []byte
 	// Value is the entry's value, valid until Next or Close.
 	Value() []byte
-	// Narrow restarts the iterator on the same snapshot, with bounds that lie within its current ones. It must not be
-	// called after Close.
+	// Narrow restarts the iterator on the same snapshot, with bounds that lie within those it was opened with. It must
+	// not be called after Close.
 	Narrow(lower, upper []byte)
 	// Err returns the error that ended the iteration early, or nil.
 	Err() error

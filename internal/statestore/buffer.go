@@ -29,6 +29,7 @@ type WriteBuffer struct {
 	rows       rowLayout // layout of the keys if the store's rows expire; else nil
 	floor      int64     // rows up to this time have expired
 	fresh      []bool    // for each record, whether its key is new in this buffer; nil if unknown
+	indexKeys  rowKeys   // of the records, if the store has secondary indexes
 }
 
 // records are encoded changes.
@@ -197,7 +198,8 @@ func (l *WriteBuffer) within(lower, upper []byte) (lo, hi int) {
 
 // bytes returns the write buffer's memory.
 func (l *WriteBuffer) bytes() int64 {
-	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(bufferRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.sortedBytes() + int64(cap(l.fresh))
+	return int64(cap(l.data)) + int64(cap(l.recs))*int64(unsafe.Sizeof(bufferRec{})) + int64(l.index.size)*4 + l.keysBytes() + l.sortedBytes() + int64(cap(l.fresh)) +
+		l.indexKeys.bytes()
 }
 
 // hides reports whether the row under key has expired as of the write buffer.

@@ -149,7 +149,11 @@ func (rs runs) settle() {
 // bytes estimates the memory of the merged buffer.
 func (m *merged) bytes() int64 {
 	const index = 8 // per record, on average
-	return int64(m.data) + int64(len(m.picks))*(int64(unsafe.Sizeof(bufferRec{}))+index)
+	perRecord, records, keys := int64(unsafe.Sizeof(bufferRec{}))+index, int64(0), int64(0)
+	for _, l := range m.buffers {
+		records, keys = records+int64(l.Len()), keys+l.indexKeys.bytes()
+	}
+	return int64(m.data) + int64(len(m.picks))*(perRecord+keys/max(records, 1))
 }
 
 // buffer copies the changes into one buffer, which gets the time metadata of the newest.
@@ -158,6 +162,7 @@ func (m *merged) buffer(seed *keyhash.Seed) *WriteBuffer {
 	l := &WriteBuffer{
 		recs: make([]bufferRec, 0, len(m.picks)), data: make([]byte, 0, m.data),
 		layout: newest.layout, marks: newest.marks, keepFrom: newestKeepFrom(m.buffers), rows: newest.rows, floor: newest.floor,
+		indexKeys: m.pickedKeys(),
 	}
 	if newest.fresh != nil {
 		l.fresh = make([]bool, len(m.picks))

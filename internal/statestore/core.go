@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/pointers"
 )
 
-// Options are the limits of one store.
+// Options are the limits and settings of one store.
 type Options struct {
 	// CacheBytes limits the memory of unchanged decoded entries. Default: the store's share of Budget,
 	// or 16 MiB without one.
@@ -25,6 +25,8 @@ type Options struct {
 	RestoreBytes int64 // bytes of restored records that are collected for one bulk load; default: 16 MiB
 
 	Budget *Budget // nil: no limit on the stores of the process together
+
+	Indexes []*Index // the secondary indexes of a key-value store
 
 	Schemas *schemabinding.Uses // the application, for serdes with a schema registry; set by processor.AddStore
 }

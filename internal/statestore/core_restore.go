@@ -66,10 +66,10 @@ func (s *core) Restored() error {
 	if s.fold == nil {
 		return nil
 	}
-	if err := s.foldMarks(); err != nil {
+	l, err := s.takeFold()
+	if err != nil {
 		return err
 	}
-	l := s.fold.buffer()
 	s.fold, s.standby, s.laggingBytes = nil, nil, 0
 	s.share.Restoring(false)
 	if err := s.addRestored(l); err != nil {
@@ -133,13 +133,31 @@ func (s *core) foldMarks() error {
 	return nil
 }
 
+// takeFold returns the restored records as a write buffer, and empties the fold.
+func (s *core) takeFold() (*WriteBuffer, error) {
+	if err := s.foldMarks(); err != nil {
+		return nil, err
+	}
+	l := s.fold.buffer()
+	if s.indexed != nil {
+		if err := s.indexed.deriveKeys(l); err != nil {
+			s.fold.rows.records = l.records // or Close would store a header without its rows
+			return nil, fmt.Errorf("restore store %s: %w", s.name, err)
+		}
+	}
+	return l, nil
+}
+
 // loadFold writes the fold to the backing store.
 func (s *core) loadFold() error {
-	if err := s.foldMarks(); err != nil {
+	l, err := s.takeFold()
+	if err != nil {
 		return err
 	}
 	s.forgetKeys()
-	err := load(s.base, s.fold.buffer(), s.header)
+	if err = load(s.base, l, s.header); err != nil {
+		s.headerPending = false // the rows are lost, so their header must not be written later
+	}
 	if err == nil && s.standby != nil && s.clock != nil {
 		err = s.applyAndPrune(nil, s.header, s.standbyClock().keepFrom(s.standby.observed))
 	}

@@ -85,6 +85,9 @@ func (s *core) newBuffer(rows int, data []byte, marksChanged bool) *WriteBuffer 
 	if s.keyCache != nil || s.clock == nil { // only these stores track which keys are new
 		l.fresh = make([]bool, len(l.recs), cap(l.recs))
 	}
+	if s.indexed != nil {
+		l.indexKeys = newRowKeys(len(s.indexed.indexes), rows)
+	}
 	return l
 }
 
@@ -198,6 +201,7 @@ func (s *core) encode(l *WriteBuffer, e *entry) error {
 	l.data = append(l.data, key...)
 	if !e.OK {
 		l.tombstones++
+		l.indexKeys.addNone()
 		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.removed))
 	} else {
 		l.data = binary.BigEndian.AppendUint64(l.data, uint64(e.Timestamp))
@@ -211,6 +215,9 @@ func (s *core) encode(l *WriteBuffer, e *entry) error {
 		}
 		l.data, r.vlen = data, int32(len(data)-start)
 		s.setValueBytes(e, uint32(r.vlen))
+		if s.indexed != nil {
+			l.indexKeys.add(s.indexed.indexes, s.values.slab.Pointer(e.value()))
+		}
 	}
 	if invariant.Enabled {
 		if err := s.checkUnchanged(key, l.data[r.off+int(r.klen)+stampLen:]); err != nil {
@@ -321,6 +328,9 @@ func (s *core) noValue(err error) (zero slab.Ref, timestamp int64, ok bool, _ er
 
 // Close implements [Core].
 func (s *core) Close() error {
+	if s.indexed != nil {
+		s.indexed.close()
+	}
 	s.beforeChange(nil)
 	s.dropSealed()
 	s.forgetDirty()

@@ -66,6 +66,11 @@
 // only as far as it reads (core_snapshot.go). If the scans of a user's key-value store step over many deleted keys, as
 // in a queue, the store keeps its remaining rows in a tree (core_live.go).
 //
+// # Secondary indexes
+//
+// A key-value store may have an [Index] by value (index*.go). Only queries read it. It has no changelog: its entries are
+// derived from the rows whenever these are written to the backing store.
+//
 // # Slices
 //
 // A store of hopping windows may hold slices, each of which counts for many windows (window_slices.go). A queue of two

@@ -20,12 +20,16 @@ type KeyValueCore struct{ core }
 
 var _ Readable = (*KeyValueCore)(nil)
 
-// NewKeyValueCore opens the store with the given name on base. It reads nothing yet. The caller must check the header
-// of base, to verify that its data belong to this store.
+// NewKeyValueCore opens the store with the given name on base. The caller must check the header of base, to verify
+// that its data belong to this store.
 func NewKeyValueCore(name string, keys, values Codec, base BackingStore, opt Options) *KeyValueCore {
 	s := &KeyValueCore{}
 	s.init(name, keys, values, base, opt)
 	s.allowPacking()
+	if len(opt.Indexes) > 0 {
+		s.indexed = openIndexed(base, opt.Indexes, &s.values, s.Serdes())
+		s.base = s.indexed
+	}
 	return s
 }
 

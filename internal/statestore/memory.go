@@ -69,7 +69,7 @@ func (db *memoryDB) Base(name string) (BackingStore, error) {
 	b := db.bases[name]
 	if b == nil {
 		b = &memoryBase{gate: &db.gate}
-		b.now.Store(&memoryState{table: &memdb.Table{}})
+		b.now.Store(emptyMemory())
 		db.bases[name] = b
 	}
 	return b, nil
@@ -80,7 +80,7 @@ func (db *memoryDB) Close() error {
 		return nil
 	}
 	for _, b := range db.bases {
-		b.now.Store(&memoryState{table: &memdb.Table{}})
+		b.now.Store(emptyMemory())
 	}
 	db.m.mu.Lock()
 	defer db.m.mu.Unlock()
@@ -90,13 +90,16 @@ func (db *memoryDB) Close() error {
 
 // memoryState is an immutable snapshot of a memoryBase.
 type memoryState struct {
-	table  *memdb.Table
-	header *Header
+	table, index *memdb.Table
+	header       *Header
 }
+
+func emptyMemory() *memoryState { return &memoryState{table: &memdb.Table{}, index: &memdb.Table{}} }
 
 // About implements [Counted]: it is exact.
 func (b *memoryBase) About() int64 {
-	return int64(b.now.Load().table.Len())
+	now := b.now.Load()
+	return int64(now.table.Len() + now.index.Len())
 }
 
 type memoryBase struct {
@@ -137,14 +140,24 @@ func (b *memoryBase) MultiGet(keys [][]byte, each func(i int, value []byte, ok b
 }
 
 func (b *memoryBase) Iterate(lower, upper []byte, o Order) (Iterator, error) {
+	return b.iterate(false, lower, upper, o)
+}
+
+func (b *memoryBase) IterateIndex(lower, upper []byte, o Order) (Iterator, error) {
+	return b.iterate(true, lower, upper, o)
+}
+
+func (b *memoryBase) iterate(index bool, lower, upper []byte, o Order) (Iterator, error) {
 	now, err := b.enter()
 	if err != nil {
 		return nil, err
 	}
 	defer b.gate.Leave() // the table is immutable, so the iterator stays valid after Close
-	return &memoryIterator{
-		scan: now.table.Scan(), order: o, lower: bytes.Clone(lower), upper: bytes.Clone(upper),
-	}, nil
+	t := now.table
+	if index {
+		t = now.index
+	}
+	return &memoryIterator{scan: t.Scan(), order: o, lower: bytes.Clone(lower), upper: bytes.Clone(upper)}, nil
 }
 
 func (b *memoryBase) Apply(w *Writes, h Header) error {
@@ -153,18 +166,31 @@ func (b *memoryBase) Apply(w *Writes, h Header) error {
 		return err
 	}
 	defer b.gate.Leave()
-	t, changes := now.table, make([]memdb.Change, 0, w.Len())
+	rows, index := memoryEdit{now.table, make([]memdb.Change, 0, w.Len())}, memoryEdit{table: now.index}
 	for c := range w.All() {
-		if c.Range {
-			t, changes = t.With(changes).Without(c.Key, c.Value), changes[:0]
+		if c.Index {
+			index.add(c)
 		} else {
-			changes = append(changes, memdb.Change{Key: c.Key, Value: c.Value, Delete: c.Delete})
+			rows.add(c)
 		}
 	}
-	t = t.With(changes)
-	b.now.Store(&memoryState{t, &h})
+	b.now.Store(&memoryState{rows.table.With(rows.changes), index.table.With(index.changes), &h})
 	b.size.Add(w.Bytes())
 	return nil
+}
+
+// A memoryEdit is a table with the changes that are still to be applied to it.
+type memoryEdit struct {
+	table   *memdb.Table
+	changes []memdb.Change
+}
+
+func (e *memoryEdit) add(c Write) {
+	if c.Range {
+		e.table, e.changes = e.table.With(e.changes).Without(c.Key, c.Value), e.changes[:0]
+	} else {
+		e.changes = append(e.changes, memdb.Change{Key: c.Key, Value: c.Value, Delete: c.Delete})
+	}
 }
 
 func (b *memoryBase) Load(w *Writes, h Header) error {

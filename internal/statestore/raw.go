@@ -57,6 +57,9 @@ type Span struct {
 	// Suffix is the length of the window at the end of each key of a key-value store. If it is set, First and Last
 	// bound the keys first, and then their windows.
 	Suffix int `json:",omitempty"`
+	// Index is the [Index.ID] of a secondary index, if the span is one of that index. First and Last are then index keys,
+	// and the place of a row is its index key followed by its own key.
+	Index string `json:",omitempty"`
 }
 
 // A rawSpan describes which stored rows a scan of a [RawView] reads.
@@ -253,6 +256,9 @@ func (s *stack) addedByBuffers() (n int64, err error) {
 // Scan reads the rows of a span, sorted by place, from a snapshot of exactly one commit. The result must be closed
 // unless it is read to its end, or the DB cannot close.
 func (v RawView) Scan(s Span) (RawRows, error) {
+	if s.Index != "" {
+		return v.scanIndex(s)
+	}
 	var parts []RawRows
 	from, to := s.From, s.To
 	if v.slicing != nil {

@@ -17,6 +17,7 @@ import (
 type stack struct {
 	name          string
 	base          BackingStore
+	indexed       *indexedBase // the same as base if the store has secondary indexes; otherwise nil
 	opt           Options
 	share         budget.Share
 	seed          *keyhash.Seed

@@ -13,16 +13,18 @@ type Write struct {
 	Key, Value []byte
 	Delete     bool
 	Range      bool
+	Index      bool // the key is that of an index entry, and not of a row
 }
 
 // Writes is a batch of changes that a backing store applies atomically. It does not copy the slices passed to it, so
 // they must not change until Apply or Load has returned. The last write to a key wins. The zero value is ready to use.
 // It is not safe for concurrent use.
 type Writes struct {
-	merged merged // changes that precede those in list; they are not copied out of their write buffers
-	list   []Write
-	bytes  int64
-	ranges bool
+	merged  merged // changes that precede those in list; they are not copied out of their write buffers
+	list    []Write
+	entries []*entryChanges // changes that follow those in list
+	bytes   int64
+	ranges  bool
 }
 
 // Put adds a change of key to value.
@@ -44,11 +46,23 @@ func (w *Writes) DeleteRange(lower, upper []byte) {
 	w.ranges = true
 }
 
+// addEntries adds changes of index entries. They follow all other changes.
+func (w *Writes) addEntries(c *entryChanges) {
+	w.entries = append(w.entries, c)
+	w.bytes += int64(len(c.keys.data))
+}
+
 // Ranges reports whether the changes include a DeleteRange.
 func (w *Writes) Ranges() bool { return w.ranges }
 
 // Len is the number of changes.
-func (w *Writes) Len() int { return len(w.merged.picks) + len(w.list) }
+func (w *Writes) Len() int {
+	n := len(w.merged.picks) + len(w.list)
+	for _, c := range w.entries {
+		n += c.keys.len()
+	}
+	return n
+}
 
 // Bytes is the length of all keys and values.
 func (w *Writes) Bytes() int64 { return w.bytes }
@@ -67,15 +81,20 @@ func (w *Writes) All() iter.Seq[Write] {
 				return
 			}
 		}
+		for _, c := range w.entries {
+			if !c.each(yield) {
+				return
+			}
+		}
 	}
 }
 
 // List returns the changes in the order in which they were added. The result is valid until the next call of another
 // method.
 func (w *Writes) List() []Write {
-	if len(w.merged.picks) > 0 {
+	if w.Len() > len(w.list) {
 		w.list = slices.AppendSeq(make([]Write, 0, w.Len()), w.All())
-		w.merged = merged{}
+		w.merged, w.entries = merged{}, nil
 	}
 	return w.list
 }

@@ -31,6 +31,7 @@ type base struct {
 const (
 	headerKey = 0
 	dataKey   = 1
+	indexKey  = 2
 	prefixLen = 5
 )
 
@@ -40,6 +41,14 @@ const ingestBytes = 512 << 10
 func (b *base) appendKey(dst []byte, kind byte, key []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, b.number)
 	return append(append(dst, kind), key...)
+}
+
+// kindOf returns the byte that precedes the key of a write.
+func kindOf(c statestore.Write) byte {
+	if c.Index {
+		return indexKey
+	}
+	return dataKey
 }
 
 // keys holds buffers for the keys of readers.
@@ -107,7 +116,7 @@ func (b *base) About() int64 {
 		return 0
 	}
 	defer b.db.gate.Leave()
-	levels, err := b.db.p.SSTables(pebble.WithProperties(), pebble.WithKeyRangeFilter(b.appendKey(nil, dataKey, nil), b.appendKey(nil, dataKey+1, nil)))
+	levels, err := b.db.p.SSTables(pebble.WithProperties(), pebble.WithKeyRangeFilter(b.appendKey(nil, dataKey, nil), b.appendKey(nil, indexKey+1, nil)))
 	if err != nil {
 		return 0
 	}
@@ -122,25 +131,34 @@ func (b *base) About() int64 {
 
 // Iterate implements [statestore.BackingStore].
 func (b *base) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
+	return b.iterate(dataKey, lower, upper, o)
+}
+
+// IterateIndex implements [statestore.BackingStore].
+func (b *base) IterateIndex(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
+	return b.iterate(indexKey, lower, upper, o)
+}
+
+func (b *base) iterate(kind byte, lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	if !b.db.gate.Enter() {
 		return nil, statestore.ErrClosed
 	}
 	opts := &pebble.IterOptions{}
-	opts.LowerBound, opts.UpperBound = b.bounds(lower, upper)
+	opts.LowerBound, opts.UpperBound = b.bounds(kind, lower, upper)
 	it, err := b.db.p.NewIter(opts)
 	if err != nil {
 		b.db.gate.Leave()
 		return nil, fmt.Errorf("pebble iterate: %w", classify(err))
 	}
-	return &iterator{base: b, it: it, order: o}, nil
+	return &iterator{base: b, kind: kind, it: it, order: o}, nil
 }
 
 // bounds returns the stored keys that bound the entries of [lower, upper).
-func (b *base) bounds(lower, upper []byte) (from, to []byte) {
+func (b *base) bounds(kind byte, lower, upper []byte) (from, to []byte) {
 	if upper == nil {
-		return b.appendKey(nil, dataKey, lower), b.appendKey(nil, dataKey+1, nil)
+		return b.appendKey(nil, kind, lower), b.appendKey(nil, kind+1, nil)
 	}
-	return b.appendKey(nil, dataKey, lower), b.appendKey(nil, dataKey, upper)
+	return b.appendKey(nil, kind, lower), b.appendKey(nil, kind, upper)
 }
 
 // Apply implements [statestore.BackingStore].
@@ -158,10 +176,10 @@ func (b *base) apply(w *statestore.Writes, h statestore.Header) error {
 	var key []byte
 	for c := range w.All() {
 		var err error
-		key = b.appendKey(key[:0], dataKey, c.Key)
+		key = b.appendKey(key[:0], kindOf(c), c.Key)
 		switch {
 		case c.Range:
-			err = batch.DeleteRange(key, b.appendKey(nil, dataKey, c.Value), nil)
+			err = batch.DeleteRange(key, b.appendKey(nil, kindOf(c), c.Value), nil)
 		case c.Delete:
 			err = batch.Delete(key, nil)
 		default:
@@ -223,7 +241,7 @@ func (b *base) writeTable(w *statestore.Writes, h statestore.Header) (err error)
 		return err
 	}
 	for c := range w.All() {
-		key = b.appendKey(key[:0], dataKey, c.Key)
+		key = b.appendKey(key[:0], kindOf(c), c.Key)
 		if c.Delete {
 			err = tw.Delete(key)
 		} else {
@@ -281,6 +299,7 @@ func (b *base) Checkpoint(dir string) error {
 // iterator walks over the entries of one store.
 type iterator struct {
 	base  *base
+	kind  byte
 	it    *pebble.Iterator // nil after Close
 	order statestore.Order
 	begun bool
@@ -312,7 +331,7 @@ func (i *iterator) move() bool {
 }
 
 func (i *iterator) Narrow(lower, upper []byte) {
-	i.it.SetBounds(i.base.bounds(lower, upper))
+	i.it.SetBounds(i.base.bounds(i.kind, lower, upper))
 	i.begun = false
 }
 

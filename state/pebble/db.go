@@ -23,6 +23,7 @@ import (
 //	key                     value
 //	store number | 0        the header of the store
 //	store number | 1 | key  the value of that key in the store
+//	store number | 2 | key  an entry of a secondary index
 //	0 as a uint32 | name    the number of the store with this name
 //
 // A store gets its number when it is first requested. The number is flushed before the store's first table is ingested,

@@ -25,6 +25,7 @@ import (
 //
 //	0        the header
 //	1 | key  an entry
+//	2 | key  an entry of a secondary index
 type base struct {
 	db        *db
 	family    *grocksdb.ColumnFamilyHandle
@@ -38,7 +39,16 @@ type base struct {
 const (
 	headerKey = 0
 	dataKey   = 1
+	indexKey  = 2
 )
+
+// kindOf returns the byte that precedes the key of a write.
+func kindOf(c statestore.Write) byte {
+	if c.Index {
+		return indexKey
+	}
+	return dataKey
+}
 
 // ingestBytes is the size from which Load writes its rows to a new table file, which the DB then ingests.
 const ingestBytes = 512 << 10
@@ -120,7 +130,7 @@ func (b *base) Apply(w *statestore.Writes, h statestore.Header) error {
 func (b *base) apply(w *statestore.Writes, h statestore.Header) error {
 	list := newBatch(b.family.ID())
 	for c := range w.All() {
-		switch {
+		switch list.space = kindOf(c); {
 		case c.Range:
 			list.deleteRange(c.Key, c.Value)
 		case c.Delete:

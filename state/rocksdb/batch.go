@@ -30,6 +30,7 @@ const batchHead = 8 + 4
 // Building the batch in Go costs one cgo call per batch instead of one per entry.
 type batch struct {
 	family uint32
+	space  byte // precedes the keys of the next entries
 	n      uint32
 	data   []byte
 }
@@ -42,7 +43,7 @@ var batches = sync.Pool{New: func() any { return new(batch) }}
 
 func newBatch(family uint32) *batch {
 	b := batches.Get().(*batch)
-	b.family, b.n, b.data = family, 0, append(b.data[:0], make([]byte, batchHead)...)
+	b.family, b.space, b.n, b.data = family, dataKey, 0, append(b.data[:0], make([]byte, batchHead)...)
 	return b
 }
 
@@ -57,7 +58,7 @@ func (b *batch) release() {
 func (b *batch) entry(kind byte, key []byte) {
 	b.n++
 	b.data = binary.AppendUvarint(append(b.data, kind), uint64(b.family))
-	b.bytes(dataKey, key)
+	b.bytes(b.space, key)
 }
 
 // bytes appends a key with its one-byte kind prefix.
@@ -75,7 +76,7 @@ func (b *batch) put(key, value []byte) {
 
 func (b *batch) deleteRange(lower, upper []byte) {
 	b.entry(entryDeleteRange, lower)
-	b.bytes(dataKey, upper)
+	b.bytes(b.space, upper)
 }
 
 // header appends the entry that sets the store's header.

@@ -36,15 +36,15 @@ type spare struct {
 }
 
 // cursorFor returns a cursor over the entries of [lower, upper).
-func (b *base) cursorFor(lower, upper []byte) *cursor {
+func (b *base) cursorFor(kind byte, lower, upper []byte) *cursor {
 	c, version := b.spare.cursor.Swap(nil), b.spare.version.Load()
 	if c != nil && c.version == version {
-		c.setBounds(lower, upper)
+		c.setBounds(kind, lower, upper)
 		return c
 	}
 	c.destroy()
 	c = &cursor{opts: grocksdb.NewDefaultReadOptions(), version: version}
-	c.setBounds(lower, upper)
+	c.setBounds(kind, lower, upper)
 	c.it = b.db.r.NewIteratorCF(c.opts, b.family)
 	c.native = nativeIteratorOf(c.it)
 	if b.spare.timed.CompareAndSwap(false, true) {
@@ -88,11 +88,11 @@ func (s *spare) advance(by int64) {
 func (s *spare) drop() { s.cursor.Swap(nil).destroy() }
 
 // setBounds takes effect with the next seek.
-func (c *cursor) setBounds(lower, upper []byte) {
+func (c *cursor) setBounds(kind byte, lower, upper []byte) {
 	c.pins.Unpin()
-	c.from, c.to = appendKey(c.from[:0], dataKey, lower), appendKey(c.to[:0], dataKey, upper)
+	c.from, c.to = appendKey(c.from[:0], kind, lower), appendKey(c.to[:0], kind, upper)
 	if upper == nil {
-		c.to[0] = dataKey + 1
+		c.to[0] = kind + 1
 	}
 	c.pins.Pin(&c.from[0])
 	c.pins.Pin(&c.to[0])

@@ -12,16 +12,26 @@ import (
 
 // Iterate implements [statestore.BackingStore].
 func (b *base) Iterate(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
+	return b.iterate(dataKey, lower, upper, o)
+}
+
+// IterateIndex implements [statestore.BackingStore].
+func (b *base) IterateIndex(lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
+	return b.iterate(indexKey, lower, upper, o)
+}
+
+func (b *base) iterate(kind byte, lower, upper []byte, o statestore.Order) (statestore.Iterator, error) {
 	if !b.db.gate.Enter() {
 		return nil, statestore.ErrClosed
 	}
 	b.scans.Add(1)
-	return &iterator{base: b, c: b.cursorFor(lower, upper), order: o}, nil
+	return &iterator{base: b, kind: kind, c: b.cursorFor(kind, lower, upper), order: o}, nil
 }
 
 // iterator walks over the entries of one store.
 type iterator struct {
 	base         *base
+	kind         byte
 	c            *cursor // nil after Close
 	order        statestore.Order
 	begun, valid bool
@@ -38,7 +48,7 @@ func (i *iterator) Next() bool {
 }
 
 func (i *iterator) Narrow(lower, upper []byte) {
-	i.c.setBounds(lower, upper)
+	i.c.setBounds(i.kind, lower, upper)
 	i.begun = false
 }
 

@@ -40,7 +40,7 @@ func (b *base) writeTable(w *statestore.Writes, h statestore.Header) error {
 	var key []byte
 	for c := range w.All() {
 		var err error
-		if key = appendKey(key[:0], dataKey, c.Key); c.Delete {
+		if key = appendKey(key[:0], kindOf(c), c.Key); c.Delete {
 			err = tw.Delete(key)
 		} else {
 			err = tw.Put(key, c.Value)

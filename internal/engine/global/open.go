@@ -88,6 +88,7 @@ func (t *Table) header(s statestore.Core) statestore.Header {
 	return statestore.Header{
 		Cluster: t.env.Stores.ClusterID, ChangelogID: t.topic().ID, Changelog: t.sub.Name, Partition: -1,
 		LeaderEpoch: statestore.NoEpoch, Kind: s.Kind(), Serdes: s.Serdes(), Format: statestore.Format,
+		AppliedAt: time.Now().UnixMilli(), // a secondary index detects writes that it has missed by a changed header
 	}
 }
 

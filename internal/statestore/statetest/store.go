@@ -20,6 +20,12 @@ import (
 
 // Store runs the tests of key-value stores on the backend of r.
 func Store(t *testing.T, r Rig) {
+	t.Run("each index scan equals a filter over the rows", func(t *testing.T) {
+		for range r.runs() {
+			indexModel(t, r)
+		}
+	})
+	t.Run("an index is built while rows change", func(t *testing.T) { indexBuild(t, r) })
 	t.Run("random operations, string values", func(t *testing.T) {
 		for range r.runs() {
 			storeModel(t, r, serde.String, func(rnd *rand.Rand) string {
