@@ -8,6 +8,8 @@
 //	…
 //	n, ok, err := query.Table(app, counts).Get(ctx, "alice")
 //
+// [Index] finds rows by value instead of by key.
+//
 // Any instance can query the whole application. It forwards requests to the instances that own the other tasks, which
 // must serve [Handler] at the address in their [processor.Queries]. [github.com/millrace/millrace.Start] does this when
 // Config.HTTP is set.
@@ -20,7 +22,7 @@
 //
 // A key is reported as absent only by an instance that owns its task and has restored it. While a task is moving or
 // restoring, a query waits. If its context ends first, it returns an [*UnavailableError] with the reason for the wait.
-// An interrupted scan ends with an error.
+// An interrupted scan ends with an error. With [Stale], a standby responds in place of an owner that does not.
 //
 // # Keys in other partitions
 //

@@ -33,6 +33,9 @@ func (s *source) get(ctx context.Context, key []byte, o *options) (row lookupRes
 }
 
 func (s *source) tryGet(ctx context.Context, key []byte, o *options) (lookupResult, error) {
+	if o.acceptsStale() {
+		return s.getByScan(ctx, key, o)
+	}
 	n, sure, err := s.partitions()
 	if err != nil {
 		return lookupResult{}, err

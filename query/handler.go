@@ -27,6 +27,8 @@ func Handler(app *processor.App) http.Handler {
 	h := &handler{app: self.Engine, token: "Bearer " + self.Peers.Token, upgrades: sync.OnceValue(self.Engine.Plan().Upgrades)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+rowsPath, h.rows)
+	mux.HandleFunc("POST "+indexPath, h.rows)
+	mux.HandleFunc("POST "+standbyPath, h.standbyRows)
 	mux.HandleFunc("POST "+aboutPath, h.about)
 	mux.HandleFunc("POST "+committedPath, h.committed)
 	mux.HandleFunc("POST "+watchedPath, h.watched)
@@ -61,6 +63,30 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // rows serves a rowsRequest.
 func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
+	h.serveRows(w, r, func(q rowsRequest) (statestore.RawRows, error) {
+		if !q.Watched {
+			return h.open(q, nil)
+		}
+		next := changelogs{}
+		rows, err := h.open(q, next)
+		if text, err := json.Marshal(next); err == nil {
+			w.Header().Set(nextHeader, string(text))
+		}
+		return rows, err
+	})
+}
+
+// standbyRows serves a rowsRequest from this instance's standbys.
+func (h *handler) standbyRows(w http.ResponseWriter, r *http.Request) {
+	h.serveRows(w, r, func(q rowsRequest) (statestore.RawRows, error) {
+		rows, age, err := scanStandbys(r.Context(), h.app, q)
+		w.Header().Set(ageHeader, strconv.FormatInt(int64(age), 10))
+		return rows, err
+	})
+}
+
+// serveRows reads a rowsRequest, and responds with the rows that the given function opens for it.
+func (h *handler) serveRows(w http.ResponseWriter, r *http.Request, open func(rowsRequest) (statestore.RawRows, error)) {
 	var q rowsRequest
 	if !readJSON(w, r, &q) {
 		return
@@ -69,20 +95,17 @@ func (h *handler) rows(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, http.StatusConflict, fmt.Errorf("store %q was upgraded by a later version of the program: query an instance of that version", q.Store))
 		return
 	}
-	var next changelogs
-	if q.Watched {
-		next = changelogs{}
-	}
-	rows, err := h.open(q, next)
+	rows, err := open(q)
 	if err != nil {
-		writeProblem(w, http.StatusServiceUnavailable, err)
+		status := http.StatusServiceUnavailable
+		if isFinal(err) {
+			status = http.StatusInternalServerError
+		}
+		writeProblem(w, status, err)
 		return
 	}
 	defer rows.Close()
 	rows = limited(rows, q.Limit)
-	if text, err := json.Marshal(next); err == nil && q.Watched {
-		w.Header().Set(nextHeader, string(text))
-	}
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)
 	out, control := (*buf)[:0], http.NewResponseController(w)

@@ -36,6 +36,8 @@ type JSONRows struct {
 type JSONKey struct {
 	Key        jsontext.Value
 	Start, End int64
+	// Indexed has the row's value in each secondary index, by the name of the index.
+	Indexed map[string]jsontext.Value
 }
 
 // A Selection selects rows. Keys are given as text. The zero Selection selects all rows.
@@ -44,6 +46,7 @@ type Selection struct {
 	First, Last opt.V[string] // a range of keys, both ends included
 	Prefix      opt.V[string] // rows whose encoded key starts with the encoded prefix; not for windows or sessions
 	From, To    time.Time     // a time range of windows or sessions, as in [WindowRows] and [SessionRows]
+	Index       string        // if set, the fields above hold values of this secondary index instead of keys, and rows come in its order
 }
 
 // JSON returns the query handle of the store with the given name. Its error wraps [ErrNoStore].
@@ -101,7 +104,7 @@ func (r JSONRows) Serdes() string { return r.codec.Serdes() }
 // Get returns the row of the selection's Key. If several rows are selected, as with windows and sessions, it returns
 // the last one. ok is false if there is none.
 func (r JSONRows) Get(ctx context.Context, which Selection, options ...Option) (row Row[JSONKey, jsontext.Value], ok bool, err error) {
-	if r.Kind() != statestore.KindKeyValue || !which.Key.OK {
+	if r.Kind() != statestore.KindKeyValue || !which.Key.OK || which.Index != "" {
 		for row, err := range r.Rows(ctx, which, append(options, Backward(), Limit(1))...) {
 			return row, err == nil, err
 		}
@@ -142,6 +145,8 @@ func (r JSONRows) want(which Selection) (w wanted, err error) {
 		return w, fmt.Errorf("%w: rows without windows can't be selected by time", ErrInvalidQuery)
 	case which.Key.OK && (which.First.OK || which.Last.OK || which.Prefix.OK), which.Prefix.OK && (which.First.OK || which.Last.OK):
 		return w, fmt.Errorf("%w: select by only one of key, prefix and key range", ErrInvalidQuery)
+	case which.Index != "":
+		return r.wantIndexed(which)
 	case which.Prefix.OK && timed:
 		return w, fmt.Errorf("%w: windows and sessions can't be selected by prefix", ErrInvalidQuery)
 	case r.source.shown != nil && (which.First.OK || which.Last.OK):
@@ -189,6 +194,7 @@ func (r JSONRows) decode(place, value []byte, timestamp int64) (row Row[JSONKey,
 	if value == nil { // it was deleted
 		return row, nil
 	}
+	row.Key.Indexed = r.indexed(key, value)
 	if row.Value, err = r.values.ToJSON(value); err != nil {
 		err = fmt.Errorf("decode the value of key %s: %w", row.Key.Key, err)
 	}

@@ -13,6 +13,7 @@ type options struct {
 	limit      int
 	here       bool
 	byEncoding bool
+	stale      *staleness // nil unless standbys may respond
 	// caughtUp is called when a watch has yielded the existing rows.
 	caughtUp func()
 }

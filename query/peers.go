@@ -22,6 +22,8 @@ import (
 // The endpoints that instances call on each other. Each takes a POST with a JSON body.
 const (
 	rowsPath      = "/peers/rows"      // takes a rowsRequest; responds with rows in the format of wire.go
+	indexPath     = "/peers/index"     // like rowsPath, for a span of an index, which older versions would take for one of keys
+	standbyPath   = "/peers/standby"   // like rowsPath, for the rows of standbys; responds with ageHeader
 	aboutPath     = "/peers/about"     // takes a rowsRequest; responds with the number of rows
 	committedPath = "/peers/committed" // takes a commitRequest; responds when the commit is done
 	watchedPath   = "/peers/watched"   // takes the tasks that are being watched
@@ -30,6 +32,9 @@ const (
 // nextHeader is set in the response to a rowsRequest with Watched. It holds, as JSON, the changelog offsets from which
 // a watch must continue after the returned rows.
 const nextHeader = "Millrace-Next"
+
+// ageHeader holds the age of the rows in a response from standbys, in nanoseconds.
+const ageHeader = "Millrace-Age"
 
 // committedHeader holds the committed offset, in the response to a commitRequest with one input. Older versions do not
 // send it.
@@ -78,7 +83,11 @@ func peersOf(app *processor.App) peers {
 // rows requests rows from the instance at addr. If the map next is not nil, rows fills it with the changelog offsets
 // from which a watch must continue after these rows.
 func (p peers) rows(ctx context.Context, addr string, q rowsRequest, next changelogs) (statestore.RawRows, error) {
-	resp, err := p.post(ctx, addr, rowsPath, q)
+	path := rowsPath
+	if q.Span.Index != "" {
+		path = indexPath
+	}
+	resp, err := p.post(ctx, addr, path, q)
 	if err != nil {
 		return nil, err
 	}

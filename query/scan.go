@@ -17,9 +17,10 @@ import (
 
 // wanted describes the rows that a query selects.
 type wanted struct {
-	span statestore.Span
-	key  []byte            // set if the query selects a single key
-	keys keyorder.Encoding // zero: rows come in the order of their encodings
+	span  statestore.Span
+	key   []byte            // set if the query selects a single key
+	keys  keyorder.Encoding // zero: rows come in the order of their encodings
+	index *statestore.Index // set if the span is one of a secondary index
 	// limit is how many of the span's first rows suffice. 0: all.
 	limit int
 }
@@ -67,7 +68,7 @@ func scan[R any](ctx context.Context, s *source, given []Option, want func() (wa
 					return nil
 				}
 			}
-			if err := rows.Err(); err != nil && begun && !errors.Is(err, statestore.ErrUnordered) {
+			if err := rows.Err(); err != nil && begun && !isFinal(err) {
 				return s.brokenOff(err)
 			}
 			return rows.Err()
@@ -84,7 +85,7 @@ func (s *source) ordered(want func() (wanted, error), o *options) (wanted, error
 	w, err := want()
 	store, ok := s.codec.(interface{ KeyOrder() keyorder.Encoding })
 	switch {
-	case err != nil || !ok || o.byEncoding:
+	case err != nil || !ok || o.byEncoding || w.index != nil:
 		return w, err
 	case w.span.Prefix:
 		err = store.KeyOrder().CheckPrefix()
@@ -149,6 +150,9 @@ func allOf(n int32) []int32 {
 // openParts starts a scan of the given partitions, local or remote. If the map next is not nil, openParts fills it with
 // the changelog offsets from which a watch must continue after the scanned rows.
 func (s *source) openParts(ctx context.Context, partitions []int32, w wanted, o *options, next changelogs) (statestore.RawRows, error) {
+	if o.acceptsStale() && next == nil {
+		return s.openAnyCopy(ctx, partitions, w, o.stale)
+	}
 	here, remote, err := s.locate(partitions, o)
 	if err != nil {
 		return nil, err

@@ -27,8 +27,11 @@ type heldRow struct {
 	timestamp int64
 }
 
-// sorted returns the wanted rows in the order of their keys.
+// sorted returns the wanted rows as the caller gets them: in the order of their keys, or in that of an index.
 func (s *source) sorted(ctx context.Context, rows statestore.RawRows, w wanted, o *options) statestore.RawRows {
+	if w.index != nil {
+		return &indexedRows{RawRows: rows, store: statestore.KeyValueCoreOf(s.codec), index: w.index}
+	}
 	sorter := w.sorter()
 	if sorter == nil {
 		return rows

@@ -45,6 +45,7 @@ type source struct {
 	ends    *batcher[assign.Partition, endsWanted]
 	waits   commitWaits
 	owners  atomic.Pointer[owners]
+	silent  sync.Map                             // holder to the time.Time at which it last failed a query with Stale
 	here    atomic.Pointer[map[int32]localStore] // by partition
 
 	feedMu sync.Mutex

@@ -78,13 +78,17 @@ func (s *source) watch(ctx context.Context, want wanted, o *options, each func(r
 	defer f.close()
 	defer context.AfterFunc(f.ctx, func() { stop(context.Cause(f.ctx)) })()
 	defer s.app.CountWatch()()
+	followed := want.span
+	if want.index != nil { // any row may enter or leave the result
+		followed, each = statestore.Span{}, s.watchIndex(want, each)
+	}
 	if on, err := s.present(s.sorted(ctx, rows, want, o), each); !on {
 		return err
 	}
 	if o.caughtUp != nil {
 		o.caughtUp()
 	}
-	w := &follower{f, fanout.NewSubscriber(want.span.Cover()), want.span, codec.Places(want.span), each, began}
+	w := &follower{f, fanout.NewSubscriber(followed.Cover()), followed, codec.Places(followed), each, began}
 	return w.follow(ctx, next)
 }
 
@@ -96,7 +100,7 @@ func (s *source) present(rows statestore.RawRows, each func(rawChange) (bool, er
 			return false, err
 		}
 	}
-	if err = rows.Err(); err != nil && !errors.Is(err, statestore.ErrUnordered) {
+	if err = rows.Err(); err != nil && !isFinal(err) {
 		err = s.brokenOff(err)
 	}
 	return err == nil, err

@@ -87,6 +87,7 @@ func (a *App) newStandbys() *standby.Manager {
 		Rebalance:   func() { a.member.Rebalance() },
 		MemoryFreed: a.workers.wakeWaiting,
 		Closed:      a.tasks.noteDormant,
+		Serve:       a.parts.serveStandby,
 
 		Mu:           &a.mu,
 		Closing:      func() bool { return a.closing },

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/standby"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
@@ -25,13 +26,14 @@ var ErrStarting error = &ElsewhereError{Starting: true}
 // ElsewhereError is declared in package observe, where programs can look it up.
 type ElsewhereError = observe.UnavailableError
 
-// A Part gives queries access to the stores of one task on this instance, or to those of a global table.
+// A Part gives queries access to the stores of one task on this instance, or to those of a global table or a standby.
 type Part struct {
-	app    *App
-	id     assign.TaskID
-	task   *assignedTask // nil for a global table
-	stores []statestore.Core
-	ended  atomic.Bool
+	app     *App
+	id      assign.TaskID
+	task    *assignedTask   // nil for a global table or a standby
+	standby *standby.Reader // set for a standby
+	stores  []statestore.Core
+	ended   atomic.Bool
 
 	mu    sync.Mutex
 	scans map[*Scan]struct{} // the open ones
@@ -43,7 +45,7 @@ const wholeTopic = -1
 // A partRegistry holds the Parts that queries can read at the moment.
 type partRegistry struct {
 	app  *App
-	byID sync.Map // assign.TaskID to *Part
+	byID sync.Map // assign.TaskID or standbyID to *Part
 	// recency is set to queryMemory by each query, and counts down once per second. Unlike the time of the last query,
 	// this needs no clock read in a query.
 	recency atomic.Int32

@@ -33,6 +33,9 @@ func (p *Part) Scan(store string, span statestore.Span) (*Scan, error) {
 		return nil, err
 	}
 	rows, err := view.Scan(span)
+	if errors.Is(err, statestore.ErrIndexBuilding) {
+		return nil, &ElsewhereError{Task: p.id, Indexing: span.Index}
+	}
 	if err != nil {
 		return nil, err
 	}

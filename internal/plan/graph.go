@@ -79,7 +79,7 @@ func (g *Graph) Add(n *Node, parents ...*Node) *Node {
 
 // AddStore registers a store. A second store of the same name is an error.
 func (g *Graph) AddStore(s *Store) *Store {
-	if err := checkName(s.Name); err != nil {
+	if err := CheckName(s.Name); err != nil {
 		g.Fail(s.Site, "store %q: %w", s.Name, err)
 	}
 	if first, ok := g.stores[s.Name]; ok {
@@ -121,7 +121,7 @@ func (g *Graph) Repartition(name string) string { return g.App + "-" + name + "-
 // Check returns all errors in the definition, joined, each with the file and line of the call that caused it.
 func (g *Graph) Check() error {
 	errs := append([]error(nil), g.errs...)
-	if err := checkName(g.App); err != nil {
+	if err := CheckName(g.App); err != nil {
 		errs = append(errs, fmt.Errorf("application id %q: %w", g.App, err))
 	}
 	errs = append(errs, g.checkUpgrades()...)
@@ -161,8 +161,8 @@ func (g *Graph) checkTimes() []error {
 	return errs
 }
 
-// checkName validates a name that becomes part of a topic name.
-func checkName(s string) error {
+// CheckName validates a name that becomes part of a topic name.
+func CheckName(s string) error {
 	if s == "" {
 		return errors.New("a name is needed")
 	}

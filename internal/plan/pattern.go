@@ -20,7 +20,7 @@ type Pattern struct {
 // tilde, so it cannot collide with a topic.
 func (p *Pattern) dirName() string {
 	plain := strings.Map(func(r rune) rune {
-		if checkName(string(r)) == nil || r == '.' {
+		if CheckName(string(r)) == nil || r == '.' {
 			return r
 		}
 		return '_'

@@ -12,7 +12,7 @@ import (
 func (g *Graph) AddTopology(name string) *Graph {
 	t := &Graph{App: g.App, definition: g.definition, topology: name, site: Site()}
 	taken := slices.IndexFunc(g.topologies, func(other *Graph) bool { return other.topology == name })
-	switch err := checkName(name); {
+	switch err := CheckName(name); {
 	case err != nil:
 		g.Fail(t.site, "topology %q: %w", name, err)
 	case g.topology != "":
@@ -88,7 +88,7 @@ func place(site, topology string) string {
 
 // WithoutTopology removes the topology from a text that ends with a [Node.Place].
 func WithoutTopology(text string) string {
-	if site, name, ok := strings.CutLast(text, inTopology); ok && checkName(name) == nil {
+	if site, name, ok := strings.CutLast(text, inTopology); ok && CheckName(name) == nil {
 		return site
 	}
 	return text

@@ -119,6 +119,8 @@ type UnavailableError struct {
 	Restoring           bool
 	Restored, ToRestore int64
 	Left                time.Duration
+	// Indexing names the secondary index that the query needs, if the task is still building it.
+	Indexing string `json:",omitempty"`
 }
 
 func (e *UnavailableError) Error() string {
@@ -127,6 +129,8 @@ func (e *UnavailableError) Error() string {
 		return "the application is starting"
 	case e.Unsure:
 		return fmt.Sprintf("task %s may be elsewhere: the group coordinator has not responded to this instance for a session timeout", e.Task)
+	case e.Indexing != "":
+		return fmt.Sprintf("task %s is still building the index %s", e.Task, e.Indexing)
 	case !e.Restoring:
 		return fmt.Sprintf("task %s is not here", e.Task)
 	case e.Left > 0:

@@ -56,7 +56,8 @@ type Store struct {
 	Retention int64 `json:"retention,omitzero"`
 	Asked     bool  `json:"queryable"`
 	// Topology is the name of the store's topology, if the application has several.
-	Topology string `json:"topology,omitzero"`
+	Topology string            `json:"topology,omitzero"`
+	Indexes  []query.JSONIndex `json:"indexes,omitzero"`
 }
 
 // List lists all stores.
@@ -67,6 +68,7 @@ func (s *Stores) List(w http.ResponseWriter, _ *http.Request) {
 			st := Store{Name: def.Name, Sub: sub.Name, Topology: sub.Topology, Global: i >= len(p.Subs), Kind: statestore.KindList}
 			if rows, err := s.store(def.Name); err == nil {
 				st.Kind, st.Asked, st.Retention = rows.Kind(), true, rows.Retention().Milliseconds()
+				st.Indexes = rows.Indexes()
 				st.Serdes, _, _ = strings.Cut(rows.Serdes(), ",size=")
 				st.Serdes, _, _ = strings.Cut(st.Serdes, ",gap=")
 			}
@@ -96,6 +98,8 @@ type Row struct {
 	Window    *Window        `json:"window,omitzero"`
 	Value     jsontext.Value `json:"value,omitzero"`
 	Timestamp int64          `json:"timestamp"`
+	// Indexed has the row's value in each secondary index.
+	Indexed map[string]jsontext.Value `json:"indexed,omitzero"`
 }
 
 // A Window is the time range of a window or session.
@@ -105,7 +109,7 @@ type Window struct {
 }
 
 func rowOf(kind string, r query.Row[query.JSONKey, jsontext.Value]) Row {
-	row := Row{Key: r.Key.Key, Value: r.Value, Timestamp: r.Timestamp}
+	row := Row{Key: r.Key.Key, Value: r.Value, Timestamp: r.Timestamp, Indexed: r.Key.Indexed}
 	if kind != statestore.KindKeyValue {
 		row.Window = &Window{r.Key.Start, r.Key.End}
 	}
@@ -117,7 +121,18 @@ type storeQuery struct {
 	which   query.Selection
 	options []query.Option
 	limit   int
-	timeout time.Duration // until the first row
+	timeout time.Duration  // until the first row
+	age     *time.Duration // of a result from standbys; nil unless the request accepts one
+}
+
+// staleHeader is set if standbys have responded. It holds the age of their rows, in ms.
+const staleHeader = "Millrace-Stale-Ms"
+
+// markStale sets staleHeader, if necessary. It must be called after the query has found its first row, or none.
+func (q *storeQuery) markStale(w http.ResponseWriter) {
+	if q.age != nil && *q.age > 0 {
+		w.Header().Set(staleHeader, strconv.FormatInt(q.age.Milliseconds()+1, 10))
+	}
 }
 
 const (
@@ -137,7 +152,8 @@ func (s *Stores) Get(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), q.timeout)
 	defer cancel()
-	switch row, found, err := rows.Get(ctx, q.which, q.options...); {
+	row, found, err := rows.Get(ctx, q.which, q.options...)
+	switch q.markStale(w); {
 	case err != nil:
 		reply.Fail(w, problemOf(err))
 	case found:
@@ -175,6 +191,7 @@ func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 			lines.End(problemOf(err))
 			return
 		case lines == nil:
+			q.markStale(w)
 			lines = reply.NewLines(w)
 		case lines.Rows() == q.limit:
 			lines.End(reply.End{End: true, Rows: lines.Rows(), More: true})
@@ -185,6 +202,7 @@ func (s *Stores) Rows(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if lines == nil {
+		q.markStale(w)
 		lines = reply.NewLines(w)
 	}
 	lines.End(reply.End{End: true, Rows: lines.Rows()})
@@ -287,6 +305,15 @@ func (q *storeQuery) set(name string, all []string) (err error) {
 		q.which.Last = opt.Some(v)
 	case "prefix":
 		q.which.Prefix = opt.Some(v)
+	case "index":
+		q.which.Index = v
+	case "stale":
+		if v == "true" {
+			q.age = new(time.Duration)
+			q.options = append(q.options, query.Stale(q.age))
+		} else if v != "false" {
+			err = errors.New("want true or false")
+		}
 	case "since":
 		q.which.From, err = reply.ParseTime(v, time.Now())
 	case "until":

@@ -16,9 +16,10 @@ import (
 
 // A Global is a global table: every instance holds all of its rows.
 type Global struct {
-	name string
-	keys serdecore.Untyped
-	own  *plan.Store
+	topology *processor.Topology
+	name     string
+	keys     serdecore.Untyped
+	own      *plan.Store
 }
 
 // NewGlobal adds a global table that is read from a topic, with a store of that name.
@@ -27,7 +28,7 @@ func NewGlobal[K, V any](t *processor.Topology, name string, in *topicdef.Untype
 	def.Open = func(base statestore.BackingStore, o statestore.Options) statestore.Core {
 		return openGlobal(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), base, o)
 	}
-	return &Global{name: name, keys: keys, own: def}
+	return &Global{topology: t, name: name, keys: keys, own: def}
 }
 
 // addGlobal adds the source and the store of a global table.

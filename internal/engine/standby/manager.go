@@ -53,6 +53,8 @@ type Env struct {
 	MemoryFreed func()
 	// Closed is called when a replica has closed its stores, which stay on disk.
 	Closed func(*taskstore.Set)
+	// Serve opens the stores of a replica that has caught up to queries, until the returned function is called.
+	Serve func(assign.TaskID, []statestore.Core, *Reader) (end func())
 
 	// Mu is the lock of the instance's task assignment. It also guards the Manager, so that a task and a standby never
 	// open the same directory. The functions below are called with Mu held.
@@ -140,6 +142,7 @@ func (m *Manager) start(id assign.TaskID, warmUp bool) {
 		manager: m, env: &m.env, cluster: m.env.Stores.Cluster, log: m.log, id: id,
 		stores: taskstore.NewSet(m.env.Stores, id, subs[i]),
 		after:  m.env.StoresClosed(id), done: make(chan struct{}), warmUp: warmUp, end: -1,
+		liveness: liveness{alive: m.rebalanced}, // the task's owner took part in that rebalance
 	}
 	r.ctx, r.cancel = context.WithCancel(m.ctx)
 	m.replicas[id] = r

@@ -49,7 +49,9 @@ type replica struct {
 	caughtUp bool                   // it has reached the end of its changelogs at least once
 	logs     []follower             // one for each store
 	origins  map[string]task.Origin // the metadata of the task's committed offsets, as last fetched
-	changes  []statestore.Change    // scratch buffer
+	liveness liveness
+	records  int64               // how many changelog records it has read
+	changes  []statestore.Change // scratch buffer
 }
 
 // A follower reads the changelog of one store.
@@ -145,46 +147,63 @@ func (r *replica) follow() error {
 		logs = append(logs, l.part)
 	}
 	log.Info("a standby of a task has started", "position", r.first)
-	for {
-		ends, err := r.cluster.Ends(r.ctx, logs)
-		if r.ctx.Err() != nil {
-			return nil
+	reader, endQueries := &Reader{stores: r.stores, free: make(chan struct{}, 1)}, func() {}
+	defer func() {
+		close(reader.free)
+		endQueries()
+	}()
+	for wait := time.Duration(0); ; wait = r.manager.interval() {
+		var ends map[kafkaio.Partition]kafkaio.Position
+		var asked time.Time
+		var err error
+		if failed := reader.lend(func() {
+			if err = backoff.Sleep(r.ctx, wait); err == nil {
+				asked = time.Now()
+				ends, err = r.cluster.Ends(r.ctx, logs)
+			}
+		}); failed != nil || r.ctx.Err() != nil {
+			return failed
 		}
 		if err != nil {
 			return fmt.Errorf("find the ends of changelogs: %w", err)
 		}
-		end := int64(0)
-		for _, at := range ends {
-			end += at.Offset
-		}
-		r.env.Mu.Lock()
-		r.end = end
-		r.env.Mu.Unlock()
-		for i := range r.logs {
-			err := r.checkLog(i, ends[logs[i]])
-			if err == nil {
-				err = r.readUpTo(i, ends[logs[i]].Offset)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if r.ctx.Err() != nil {
-			return nil
+		end, err := r.readAll(ends)
+		if err != nil || r.ctx.Err() != nil {
+			return err
 		}
 		lag := end - r.stores.Position()
+		if lag <= 0 {
+			r.liveness.note(asked, r.records)
+			reader.current = r.liveness.alive
+		}
 		if lag <= 0 && !r.caughtUp {
-			r.caughtUp = true
+			r.caughtUp, endQueries = true, r.env.Serve(r.id, r.stores.Cores(), reader)
 			log.Info("a standby of a task has caught up", "records", r.stores.Position()-r.first, "took", time.Since(r.began))
 		}
 		r.manager.probe(r, lag)
 		if err := r.flushIfDue(time.Now()); err != nil {
 			return err
 		}
-		if backoff.Sleep(r.ctx, r.manager.interval()) != nil {
-			return nil
+	}
+}
+
+// readAll reads all changelogs up to the given ends, and returns the sum of these.
+func (r *replica) readAll(ends map[kafkaio.Partition]kafkaio.Position) (end int64, _ error) {
+	for _, at := range ends {
+		end += at.Offset
+	}
+	r.env.Mu.Lock()
+	r.end = end
+	r.env.Mu.Unlock()
+	for i, l := range r.logs {
+		if err := r.checkLog(i, ends[l.part]); err != nil {
+			return 0, err
+		}
+		if err := r.readUpTo(i, ends[l.part].Offset); err != nil {
+			return 0, err
 		}
 	}
+	return end, nil
 }
 
 // openStores opens the stores in the task's directory. It leaves r.open false if the replica was stopped meanwhile.
@@ -295,6 +314,7 @@ func (r *replica) read(i int) (bool, error) {
 	if r.changes, err = st.Apply(r.changes, recs, next); err != nil {
 		return false, err
 	}
+	r.records += int64(len(recs))
 	clear(r.changes) // they point into the fetch buffer
 	st.ReleaseRecords()
 	r.stores.NotePosition()

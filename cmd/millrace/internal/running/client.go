@@ -87,6 +87,11 @@ func (c *Client) client(single bool) (*http.Client, error) {
 
 // open sends a GET request for path. The caller closes the response body.
 func (c *Client) open(ctx context.Context, path string, values url.Values) (io.ReadCloser, error) {
+	return bodyOf(c.respond(ctx, path, values))
+}
+
+// respond is open for a caller that also needs the response's headers.
+func (c *Client) respond(ctx context.Context, path string, values url.Values) (*http.Response, error) {
 	if len(values) > 0 {
 		path += "?" + values.Encode()
 	}
@@ -94,7 +99,14 @@ func (c *Client) open(ctx context.Context, path string, values url.Values) (io.R
 	if err != nil {
 		return nil, err
 	}
-	return c.request(ctx, client, c.base(), path)
+	return c.send(ctx, client, c.base(), path)
+}
+
+func bodyOf(resp *http.Response, err error) (io.ReadCloser, error) {
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
 }
 
 // OpenAt sends a GET request for path to the instance with the address addr. The caller closes the response body.
@@ -110,6 +122,10 @@ func (c *Client) OpenAt(ctx context.Context, addr, path string) (io.ReadCloser, 
 
 // request sends a GET request for a path, relative to the given base URL. The caller closes the response body.
 func (c *Client) request(ctx context.Context, client *http.Client, at, path string) (io.ReadCloser, error) {
+	return bodyOf(c.send(ctx, client, at, path))
+}
+
+func (c *Client) send(ctx context.Context, client *http.Client, at, path string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at+path, nil)
 	if err != nil {
 		return nil, cli.Usagef("--http %s: %v", c.addr, err)
@@ -128,7 +144,7 @@ func (c *Client) request(ctx context.Context, client *http.Client, at, path stri
 		text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
 		return nil, errors.Join(responseError(resp, text), err, resp.Body.Close())
 	}
-	return resp.Body, nil
+	return resp, nil
 }
 
 // An unreachableError means that no application responds at addr.

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"path"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,12 +22,18 @@ import (
 )
 
 type store struct {
-	Name      string `json:"name"`
-	Kind      string `json:"kind"`
-	Sub       string `json:"subTopology"`
-	Topology  string `json:"topology,omitzero"`
-	Encodings string `json:"encodings"`
-	Queryable bool   `json:"queryable"`
+	Name      string  `json:"name"`
+	Kind      string  `json:"kind"`
+	Sub       string  `json:"subTopology"`
+	Topology  string  `json:"topology,omitzero"`
+	Encodings string  `json:"encodings"`
+	Queryable bool    `json:"queryable"`
+	Indexes   []index `json:"indexes,omitzero"`
+}
+
+type index struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
 }
 
 func newStores(c *Client) *cobra.Command {
@@ -38,9 +45,13 @@ func newStores(c *Client) *cobra.Command {
 				return err
 			}
 			return c.flags.Print(cmd.OutOrStdout(), all, func(w io.Writer) error {
-				table := cli.NewTable("STORE", "KIND", "SUB-TOPOLOGY", "ENCODINGS")
+				table := cli.NewTable("STORE", "KIND", "SUB-TOPOLOGY", "ENCODINGS", "INDEXES")
 				for _, s := range all {
-					table.Row(s.Name, s.Kind, path.Join(s.Topology, s.Sub), s.Encodings)
+					var indexes []string
+					for _, x := range s.Indexes {
+						indexes = append(indexes, x.Name)
+					}
+					table.Row(s.Name, s.Kind, path.Join(s.Topology, s.Sub), s.Encodings, strings.Join(indexes, ","))
 				}
 				return table.Write(w)
 			})
@@ -56,10 +67,10 @@ func (c *Client) stores(ctx context.Context) ([]store, error) {
 
 // A lookup holds the flags of "app query".
 type lookup struct {
-	from, to, prefix, since, until string
-	after                          []string
-	limit                          int
-	backward, watch, byEncoding    bool
+	index, from, to, prefix, since, until string
+	after                                 []string
+	limit                                 int
+	backward, watch, byEncoding, stale    bool
 }
 
 func newQuery(c *Client) *cobra.Command {
@@ -73,13 +84,14 @@ Write keys as text, and struct keys as JSON.`,
 		Example: `  millrace app query counts alice
   millrace app query counts --prefix a --limit 20
   millrace app query clicks-per-minute alice --since -1h
+  millrace app query drivers Oslo --index by-city
   millrace app query counts --watch`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			values, err := q.values(args[1:], time.Now())
 			if err != nil {
 				return err
 			}
-			return c.query(cmd.Context(), "/api/stores/"+url.PathEscape(args[0]), values, q.watch, cmd.OutOrStdout())
+			return c.query(cmd.Context(), "/api/stores/"+url.PathEscape(args[0]), values, q.watch, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 		ValidArgsFunction: cli.First(func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			all, err := c.stores(cmd.Context())
@@ -94,6 +106,8 @@ Write keys as text, and struct keys as JSON.`,
 		}),
 	}
 	p := cmd.Flags()
+	p.StringVar(&q.index, "index", "", "select and order rows by the secondary index with this `name`; KEY, --from, --to and --prefix are then its values")
+	p.BoolVar(&q.stale, "stale", false, "accept older rows from standbys if their owner does not respond, and report their age")
 	p.StringVar(&q.from, "from", "", "first `key` of the range")
 	p.StringVar(&q.to, "to", "", "last `key` of the range")
 	p.StringVar(&q.prefix, "prefix", "", "only keys with this prefix")
@@ -112,7 +126,7 @@ func (q *lookup) values(key []string, now time.Time) (url.Values, error) {
 	if len(key) > 0 {
 		v.Set("key", key[0])
 	}
-	for name, text := range map[string]string{"from": q.from, "to": q.to, "prefix": q.prefix} {
+	for name, text := range map[string]string{"index": q.index, "from": q.from, "to": q.to, "prefix": q.prefix} {
 		if text != "" {
 			v.Set(name, text)
 		}
@@ -129,6 +143,9 @@ func (q *lookup) values(key []string, now time.Time) (url.Values, error) {
 	}
 	if q.byEncoding {
 		v.Set("by", "encoding")
+	}
+	if q.stale {
+		v.Set("stale", "true")
 	}
 	if len(q.after) > 0 {
 		v["after"] = q.after
@@ -162,17 +179,21 @@ type row struct {
 	Detail string         `json:"detail"`
 }
 
-// query prints rows as they arrive.
-func (c *Client) query(ctx context.Context, path string, values url.Values, watch bool, w io.Writer) (err error) {
+// query prints rows to w as they arrive, and a notice if they are stale.
+func (c *Client) query(ctx context.Context, path string, values url.Values, watch bool, w, notices io.Writer) (err error) {
 	what := "/rows"
 	if watch {
 		what = "/watch"
 	}
-	body, err := c.open(ctx, path+what, values)
+	resp, err := c.respond(ctx, path+what, values)
 	if err != nil {
 		return err
 	}
+	body := resp.Body
 	defer func() { err = errors.Join(err, body.Close()) }()
+	if ms, err := strconv.ParseInt(resp.Header.Get("Millrace-Stale-Ms"), 10, 64); err == nil {
+		fmt.Fprintf(notices, "stale: standbys have responded, and may lack the input of the last %s\n", time.Duration(ms)*time.Millisecond)
+	}
 	if watch {
 		err = c.printEvents(body, w)
 		if ctx.Err() != nil {
@@ -201,6 +222,8 @@ func (c *Client) query(ctx context.Context, path string, values url.Values, watc
 		return err
 	case !ended:
 		return errors.New("the response was cut off")
+	case rows == 0 && values.Has("key") && values.Has("index"):
+		return fmt.Errorf("no row with %q in index %q", values.Get("key"), values.Get("index"))
 	case rows == 0 && values.Has("key"):
 		return fmt.Errorf("no row of key %q", values.Get("key"))
 	}
