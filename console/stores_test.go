@@ -25,7 +25,7 @@ import (
 func startCounts(t *testing.T) (store string, visit func(key string)) {
 	t.Helper()
 	top := processor.NewTopology("asked")
-	kstream.From(top, visits).GroupByKey().Count("counts")
+	kstream.From(top, visits).GroupByKey().Count("counts").Index("by-count", func(n int64) int64 { return n })
 	i, err := millrace.Start(context.Background(), top, millrace.Config{ // which is closed in order
 		HTTP: "127.0.0.1:0", Partitions: 1, Engine: processor.Config{Logger: slog.New(slog.DiscardHandler)},
 	})
@@ -58,6 +58,29 @@ func awaitLine(t *testing.T, lines *bufio.Scanner, text string) {
 		}
 	}
 	t.Fatalf("no line has %s: %v", text, lines.Err())
+}
+
+func TestRowsAreSelectedByAnIndex(t *testing.T) {
+	store, visit := startCounts(t)
+	for _, key := range []string{"ann", "bob", "ann"} {
+		visit(key)
+	}
+	after := "&stale=true&after=" + visits.Name() + ":0:2"
+	for _, c := range []struct {
+		url    string
+		status int
+		want   string
+	}{
+		{store + "rows?index=by-count&from=2" + after, http.StatusOK, `"indexed":{"by-count":2}}` + "\n" + `{"end":true,"rows":1`},
+		{store + "row?index=by-count&key=1" + after, http.StatusOK, `"key":"bob"`},
+		{store + "rows?index=by-count&key=x", http.StatusBadRequest, "is not a 64-bit integer"},
+		{store + "rows?stale=yes", http.StatusBadRequest, "want true or false"},
+		{strings.TrimSuffix(store, "/counts/"), http.StatusOK, `"indexes":[{"name":"by-count","type":"integer"}]`},
+	} {
+		if status, text := answerOf(t, c.url); status != c.status || !strings.Contains(text, c.want) {
+			t.Errorf("%s: %d %s; want %d %s", c.url, status, text, c.status, c.want)
+		}
+	}
 }
 
 func TestAThousandWatchesLeaveRoomForScans(t *testing.T) {
