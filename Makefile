@@ -138,9 +138,9 @@ mutants: ## deliberate mistakes, each of which a named test must catch
 	@$(with_rocksdb) go run -C tools ./mutants
 
 # The group that ARGS names, and the programs that it runs. Only a whole group replaces its file in benchmarks/results.
-bench_group = $(or $(filter nexmark recovery broker quotas cluster connect build,$(ARGS)),ordinary)
+bench_group = $(or $(filter nexmark recovery indexes broker quotas cluster connect build,$(ARGS)),ordinary)
 bench_needs = $(if $(filter ordinary,$(bench_group)),bench-ordinary) $(if $(filter nexmark recovery,$(bench_group)),bench-app) \
-  $(if $(filter build,$(bench_group)),,build)
+  $(if $(filter indexes,$(bench_group)),bench-indexed) $(if $(filter build,$(bench_group)),,build)
 
 .PHONY: bench
 bench: bench-driver $(bench_needs) ## ordinary jobs beside Flink and Kafka Streams, about 35 minutes; ARGS=-h lists groups and flags
@@ -150,8 +150,8 @@ bench: bench-driver $(bench_needs) ## ordinary jobs beside Flink and Kafka Strea
 bench-quick: bench-driver $(bench_needs) ## the same with a tenth of the records, for a quick look
 	@exec bin/bench -quick $(ARGS)
 
-.PHONY: bench-programs bench-driver bench-ordinary bench-app
-bench-programs: bench-driver bench-ordinary bench-app build
+.PHONY: bench-programs bench-driver bench-ordinary bench-app bench-indexed
+bench-programs: bench-driver bench-ordinary bench-app bench-indexed build
 
 bench-driver:
 	@go build -o bin/bench ./benchmarks
@@ -162,6 +162,9 @@ bench-ordinary:
 
 bench-app:
 	@$(with_rocksdb) go build -tags "$$TAGS" -o bin/bench-app ./benchmarks/app
+
+bench-indexed:
+	@$(with_rocksdb) go build -tags "$$TAGS" -o bin/bench-indexed ./benchmarks/indexed
 
 .PHONY: bench-go
 bench-go: ## micro-benchmarks by BENCH=, COUNT runs; compare two outputs with benchstat

@@ -74,6 +74,7 @@ func groups() []group {
 			true, (*bench).nexmark,
 		},
 		{"recovery", "", []string{"millrace", "bundled", "streams"}, true, (*bench).recoveries},
+		{"indexes", "", nil, false, (*bench).indexes},
 		{"broker", "", brokers, true, (*bench).brokers},
 		{"quotas", "", brokers, false, (*bench).quotas},
 		{"cluster", "[loads | failover]", brokers, false, (*bench).clusters},
@@ -91,7 +92,7 @@ func main() {
 	flag.StringVar(&b.cpus, "cpus", "0,1", "the `CPUs` that all programs share, in the format of taskset; empty for all")
 	flag.BoolVar(&b.quick, "quick", false, "use a tenth of the records and fewer repetitions")
 	flag.Float64Var(&b.scale, "scale", 0, "multiply the number of records by this `factor` (default 1, or 0.1 with -quick)")
-	flag.IntVar(&b.warm, "warm", 2, "nexmark, broker, build: the `number` of measured repetitions")
+	flag.IntVar(&b.warm, "warm", 2, "nexmark, indexes, broker, build: the `number` of measured repetitions")
 	flag.DurationVar(&b.limit, "limit", 5*time.Minute, "ordinary, nexmark: the `time` after which a side fails one load or repetition")
 	flag.StringVar(&b.backend, "backend", "rocksdb", "nexmark, recovery: Millrace's state `backend`, rocksdb or pebble")
 	flag.StringVar(&b.base, "base", defaultBase, "build: the `commit` to compare this tree with; empty for none")
