@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,9 +19,9 @@ import (
 func newGroupsDescribe(f *cli.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "describe GROUP...", Short: "Show committed offsets and lag of groups", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: `Show the committed offsets and lag of groups, for every partition that has a committed
-offset or a member. Without a committed offset, the lag is counted from the start of the log.
-For a share group, COMMITTED is the offset of its first unfinished record.`,
+		Long: `Show the committed offsets and lag of groups, for every partition of the topics in which
+a group has a committed offset or a member. Without a committed offset, the lag is counted from
+the start of the log. For a share group, COMMITTED is the offset of its first unfinished record.`,
 		RunE: func(cmd *cobra.Command, groups []string) error {
 			return f.Admin(cmd.Context(), func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
 				return describeLags(ctx, f, cl, groups, cmd.OutOrStdout())
@@ -62,8 +63,12 @@ func describeLags(ctx context.Context, f *cli.Flags, cl *kgo.Client, names []str
 }
 
 func writeProgress(w io.Writer, d *groups.Progress) error {
-	fmt.Fprintf(w, "group        %s\ntype         %s\nstate        %s\nassignor     %s\ncoordinator  %d\nmembers      %d\nlag          %d\n",
-		cli.Clean(d.Name), d.Type, d.State, dash(d.Assignor), d.Coordinator, len(d.Members), d.Lag)
+	lag := strconv.FormatInt(d.Lag, 10)
+	if d.Unknown > 0 {
+		lag = fmt.Sprintf("at least %d: unknown in %s", d.Lag, cli.Count(d.Unknown, "partition"))
+	}
+	fmt.Fprintf(w, "group        %s\ntype         %s\nstate        %s\nassignor     %s\ncoordinator  %d\nmembers      %d\nlag          %s\n",
+		cli.Clean(d.Name), d.Type, d.State, dash(d.Assignor), d.Coordinator, len(d.Members), lag)
 	if len(d.Partitions) == 0 {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,7 +16,8 @@ import (
 // A Progress is a group with its lag in each partition.
 type Progress struct {
 	Group
-	Lag        int64 `json:"lag"` // the sum over all partitions whose lag is known
+	Lag        int64 `json:"lag"`               // the sum over all partitions whose lag is known
+	Unknown    int   `json:"unknown,omitempty"` // the number of other partitions
 	Partitions []Lag `json:"partitions"`
 }
 
@@ -32,7 +34,9 @@ type Lag struct {
 	Host      string `json:"host,omitempty"`
 }
 
-// ProgressOf returns a group's lag in all partitions that have a committed offset or are assigned to a member.
+// ProgressOf returns a group's lag in all partitions of the topics in which it has a committed offset or an assigned
+// partition. Without a committed offset, the lag is counted from the start of the log. A share group has only the
+// partitions that the broker tracks for it.
 func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error) {
 	d := Progress{Group: g, Partitions: []Lag{}}
 	committed, shared, err := offsetsOf(ctx, adm, g.Name, g.Type == Share)
@@ -44,6 +48,11 @@ func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error
 		of = append(of, m.Assigned...)
 	}
 	committed.Each(func(o kadm.OffsetResponse) { of = append(of, TopicPartition{o.Topic, o.Partition}) })
+	if g.Type != Share {
+		if of, err = withSiblings(ctx, adm, of); err != nil {
+			return d, err
+		}
+	}
 	Sort(of)
 	of = slices.Compact(of)
 	starts, ends, err := Ranges(ctx, adm, of)
@@ -64,10 +73,29 @@ func ProgressOf(ctx context.Context, adm *kadm.Client, g Group) (Progress, error
 		} else if p.Start >= 0 && p.End >= 0 {
 			p.Lag = max(p.End-max(p.Committed, p.Start), 0)
 		}
-		d.Lag += max(p.Lag, 0)
+		if d.Lag += max(p.Lag, 0); p.Lag < 0 {
+			d.Unknown++
+		}
 		d.Partitions = append(d.Partitions, p)
 	}
 	return d, nil
+}
+
+// withSiblings appends all partitions of the given partitions' topics.
+func withSiblings(ctx context.Context, adm *kadm.Client, of []TopicPartition) ([]TopicPartition, error) {
+	if len(of) == 0 { // listing no topics would list all
+		return nil, nil
+	}
+	names := map[string]bool{}
+	for _, tp := range of {
+		names[tp.Topic] = true
+	}
+	topics, err := adm.ListTopicsWithInternal(ctx, slices.Sorted(maps.Keys(names))...)
+	if err != nil {
+		return nil, fmt.Errorf("partitions: %w", err)
+	}
+	topics.EachPartition(func(p kadm.PartitionDetail) { of = append(of, TopicPartition{p.Topic, p.Partition}) })
+	return of, nil
 }
 
 // ListingFailed reports whether listing offsets failed for any reason except a partition without a leader. That
