@@ -80,6 +80,10 @@ func TestPagesShowAClusterWithABrokerDown(t *testing.T) {
 		if d, ok := served[cluster.Detail](t, c, "/api/topics/solo"); !ok || d.Partitions[offline.Partition].Leader != replicas.NoBroker {
 			t.Errorf("solo is %+v, want a partition without a leader", d)
 		}
+		must(nil, adm.CommitAllOffsets(t.Context(), "g", kadm.Offsets{"solo": {(offline.Partition + 1) % 3: {Topic: "solo", Partition: (offline.Partition + 1) % 3, LeaderEpoch: -1}}}))
+		if g, _ := served[cluster.Page[cluster.Group]](t, c, "/api/groups"); len(g.Items) != 1 || g.Items[0].Unknown != 1 {
+			t.Errorf("the groups are %+v, want one whose lag is unknown in one partition", g.Items)
+		}
 		for _, path := range []string{"/api/topics/orders/records", "/api/groups", "/api/transactions", "/api/access", "/api/subjects", "/api/connectors", "/api/mirrors"} {
 			if _, ok := served[any](t, c, path); !ok {
 				t.Errorf("%s has no answer", path)

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"path"
-	"slices"
 	"strings"
 	"sync"
 
@@ -18,13 +18,13 @@ import (
 	"github.com/millrace/millrace/console/internal/cluster"
 	"github.com/millrace/millrace/console/internal/pages"
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/internal/kafka/decompress"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/query"
+	"github.com/millrace/millrace/serde/schema"
 )
 
 // A Console is the [http.Handler] that serves the web pages and the JSON API. It must be closed.
@@ -50,8 +50,15 @@ func New(app *processor.App, options ...Option) (*Console, error) {
 	for _, o := range options {
 		o(c)
 	}
-	if err := c.serveCluster(mux, app.NewClient, encodings(instance.Of(app).Engine.Plan())); err != nil {
+	engine := instance.Of(app).Engine
+	p := engine.Plan()
+	known := cluster.Application{Encodings: encodings(p), DeadLetters: engine.DeadLetters(), Replays: p.Replays()}
+	if err := c.serveCluster(mux, app.NewClient, known); err != nil {
 		return nil, err
+	}
+	if own := p.Schemas.Registries(); len(own) > 0 {
+		client, _ := own[0].(*schemaclient.Client) // the only implementation
+		c.cluster.UseRegistry(client)
 	}
 	history := application.NewHistory(app)
 	ctx, stop := context.WithCancel(context.Background())
@@ -75,8 +82,7 @@ func ForCluster(token string, options ...kgo.Opt) (*Console, error) {
 		}
 		return client, nil
 	}
-	none := func(string) (keys, values serdecore.Text) { return keys, values }
-	if err := c.serveCluster(mux, open, none); err != nil {
+	if err := c.serveCluster(mux, open, cluster.Application{}); err != nil {
 		return nil, err
 	}
 	// An empty topology tells the pages that there is no application.
@@ -101,9 +107,12 @@ func newConsole() (*Console, *http.ServeMux) {
 	return &Console{requests: newRequests(), stop: func() {}}, mux
 }
 
-func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.Client, error), texts func(string) (keys, values serdecore.Text)) (err error) {
-	if c.cluster, err = cluster.New(open, texts); err != nil {
+func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.Client, error), app cluster.Application) (err error) {
+	if c.cluster, err = cluster.New(open, app); err != nil {
 		return err
+	}
+	if os.Getenv(schemaclient.EnvPrefix+"URL") != "" {
+		c.UseRegistry(schema.FromEnv())
 	}
 	mux.HandleFunc("GET /api/cluster", c.cluster.Overview)
 	mux.HandleFunc("GET /api/topics", c.cluster.Topics)
@@ -131,8 +140,9 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, histo
 		return s
 	}))
 	if c.control {
-		mux.Handle("POST "+application.ReplayPath, application.Replay(app))
+		mux.Handle("POST "+application.ReplayPath, application.Replay(app, c.cluster))
 	}
+	mux.HandleFunc("GET /api/letters", c.cluster.Letters)
 	mux.HandleFunc("GET "+application.HistoryPath, answer(func(context.Context) any { return history.Past() }))
 	mux.HandleFunc("GET /api/app", answer(func(ctx context.Context) any { return application.All(ctx, app) }))
 	mux.HandleFunc("GET /api/history", answer(func(ctx context.Context) any { return history.All(ctx) }))
@@ -149,18 +159,11 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, histo
 	mux.HandleFunc("GET /api/stores/{store}/watch", stores.Watch)
 }
 
-// encodings returns a function that finds a topic's key and value encodings, from a source or sink of that topic.
-func encodings(p *plan.Plan) func(topic string) (keys, values serdecore.Text) {
-	return func(topic string) (keys, values serdecore.Text) {
-		for _, sub := range slices.Concat(p.Subs, p.Globals) {
-			for _, n := range sub.Nodes {
-				if n.Reads(topic) || n.Kind == plan.Sink && n.Topic == topic {
-					return n.Keys, n.Values
-				}
-			}
-		}
-		return keys, values
-	}
+// UseRegistry makes the console decode records with the schemas of the given registry. Default: the registry of the
+// application's serdes, or else the one at $MILLRACE_REGISTRY_URL, or else the topic _schemas of the cluster, whose
+// Protobuf schemas the console cannot read. nil selects that topic.
+func (c *Console) UseRegistry(registry *schema.Registry) {
+	c.cluster.UseRegistry((*schemaclient.Client)(registry))
 }
 
 // ServeHTTP implements [http.Handler].

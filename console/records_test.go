@@ -34,6 +34,11 @@ func start(t *testing.T, token string) *asked {
 	t.Helper()
 	top := processor.NewTopology("asked")
 	kstream.From(top, visits).GroupByKey().Count("counts")
+	return startTopology(t, top, token)
+}
+
+func startTopology(t *testing.T, top *processor.Topology, token string) *asked {
+	t.Helper()
 	cfg := millrace.Config{HTTP: "127.0.0.1:0", Partitions: 3, Engine: processor.Config{Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}}
 	cfg.Engine.Queries.Token = token
 	i, err := millrace.Start(context.Background(), top, cfg) // which is closed in order

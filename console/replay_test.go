@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/console/internal/cluster"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
@@ -74,11 +76,31 @@ func TestDeadLettersAreReplayedFromAnyInstance(t *testing.T) {
 		}
 	}
 	letters := next(4)
+	place := func(l *kgo.Record) string {
+		return fmt.Sprintf(`{"topic": %q, "partition": %d, "offset": %d}`, l.Topic, l.Partition, l.Offset)
+	}
+	for n, l := range letters { // while the cause lasts, the response names the new letter
+		status, text := post(t, instances[0].ConsoleURL(), place(l))
+		letters[n] = next(1)[0]
+		want := fmt.Sprintf(`"again":{"topic":"letters","partition":%d,"offset":%d,"message":"the service is down"}`, letters[n].Partition, letters[n].Offset)
+		if status != http.StatusOK || !strings.Contains(text, want) {
+			t.Errorf("letter %d fails again: %d %s, want %s", n, status, text, want)
+		}
+	}
+	other := &asked{Instance: instances[1]}
+	counts := get[cluster.Page[cluster.LetterCount]](t, other, "api/letters", nil).Items
+	if want := []cluster.LetterCount{{Topic: "letters", Letters: 8, Replayed: 4}}; !slices.Equal(counts, want) {
+		t.Errorf("the counts are %+v, want %+v", counts, want)
+	}
+	for _, r := range get[cluster.Found](t, other, "api/topics/letters/records", nil).Records {
+		if isNew := slices.ContainsFunc(letters, func(l *kgo.Record) bool { return l.Partition == r.Partition && l.Offset == r.Offset }); r.Replayed == isNew {
+			t.Errorf("letter %d:%d: replayed = %t", r.Partition, r.Offset, r.Replayed)
+		}
+	}
 	broken.Store(false)
 	for _, status := range []int{http.StatusOK, http.StatusConflict} {
 		for n, l := range letters {
-			place := fmt.Sprintf(`{"topic": %q, "partition": %d, "offset": %d}`, l.Topic, l.Partition, l.Offset)
-			if got, text := post(t, instances[n%2].ConsoleURL(), place); got != status {
+			if got, text := post(t, instances[n%2].ConsoleURL(), place(l)); got != status || strings.Contains(text, `"again"`) || strings.Contains(text, `"unsure"`) {
 				t.Errorf("letter %d: %d %s, want %d", n, got, text, status)
 			}
 		}

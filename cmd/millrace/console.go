@@ -14,21 +14,33 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/app/monitor"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
+	"github.com/millrace/millrace/serde/schema"
 )
 
 // newConsole returns the command "millrace console".
 func newConsole(f *cli.Flags) *cobra.Command {
 	var listen, token string
+	var registry cli.Registry
 	cmd := &cobra.Command{
 		Use: "console", Short: "Show a cluster's topics, records and groups in a browser", Args: cli.Args(cobra.NoArgs),
 		Long: `Show a cluster's topics, records and groups in a browser, until interrupted. The console is
 read-only. A Millrace application serves its own console at its --http address, which also
-shows its topology and state.`,
+shows its topology and state.
+
+Records that name a schema are shown as JSON. Without --registry, the console reads Avro and
+JSON schemas from the cluster's topic _schemas. Protobuf needs --registry.`,
 		Example: "  millrace console --brokers kafka.example.com:9092",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			options, err := f.Options()
 			if err != nil {
 				return err
+			}
+			var schemas *schemaclient.Client
+			if cmd.Flag("registry").Value.String() != "" || os.Getenv(schemaclient.EnvPrefix+"URL") != "" {
+				if schemas, err = registry.Client(); err != nil {
+					return err
+				}
 			}
 			cl, err := f.Client(cmd.Context()) // fails fast on a wrong address or login
 			if err != nil {
@@ -40,6 +52,7 @@ shows its topology and state.`,
 				return err
 			}
 			defer c.Close()
+			c.UseRegistry((*schema.Registry)(schemas))
 			return serveConsole(cmd.Context(), listen, c, func(url string) error {
 				_, err := fmt.Fprintln(cmd.OutOrStdout(), "console at", url)
 				return err
@@ -47,6 +60,7 @@ shows its topology and state.`,
 		},
 	}
 	f.Add(cmd)
+	registry.Add(cmd.Flags())
 	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:8093", "`host:port` to listen on; port 0 picks a free port")
 	cmd.Flags().StringVar(&token, "http-token", os.Getenv("MILLRACE_HTTP_TOKEN"), "token that browsers must present; prefer $MILLRACE_HTTP_TOKEN")
 	cmd.Flags().Lookup("http-token").DefValue = ""

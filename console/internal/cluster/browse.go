@@ -4,14 +4,13 @@ package cluster
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,47 +24,37 @@ import (
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
-// A Record is a record of a topic.
-type Record struct {
-	Partition int32          `json:"partition"`
-	Offset    int64          `json:"offset"`
-	Timestamp int64          `json:"timestamp"`
-	Key       jsontext.Value `json:"key"`
-	Value     jsontext.Value `json:"value"`
-	Headers   []Header       `json:"headers,omitzero"`
-	Bytes     int            `json:"bytes"` // of key and value
-	// Error says why the key or value could not be decoded with the application's serde. Its format is then guessed.
-	Error string `json:"error,omitzero"`
-}
-
-// A Header is a header of a Record.
-type Header struct {
-	Name  string         `json:"name"`
-	Value jsontext.Value `json:"value"`
-}
-
 // Found is the result of a search.
 type Found struct {
 	Records  []Record `json:"records"`
 	Searched int64    `json:"searched"` // number of records examined
 	// More is the value of the parameter "before" or "after" that continues the search. It is "" at the end.
 	More string `json:"more"`
+	Left int64  `json:"left"` // number of offsets that More leads to
+	// TimedOut is true if the search ran out of time before it had enough records or reached the end.
+	TimedOut bool `json:"timedOut,omitzero"`
+	// Uncommitted is the number of offsets that were not searched because they follow the start of an open transaction.
+	Uncommitted int64 `json:"uncommitted,omitzero"`
+	// Undecoded is the number of records that could not be decoded, and did not match as bytes.
+	Undecoded int64  `json:"undecoded,omitzero"`
+	Warning   string `json:"warning,omitzero"` // why it is unknown which dead letters were replayed
 }
 
 // A search holds the parameters of a request for records. It goes either backwards from the newest records of a topic,
 // or forwards from a position.
 type search struct {
-	topic        string
-	partition    int32 // -1: all
-	key          []byte
-	byKey        bool
-	contains     []byte
-	limit        int
-	forward      bool
-	offset       int64           // start offset, for a single partition
-	since        time.Time       // start time, for all partitions
-	at           map[int32]int64 // where an earlier search ended
-	keys, values serdecore.Text
+	topic     string
+	partition int32  // -1: all
+	key       []byte // the encoding of keyText
+	keyText   string
+	byKey     bool
+	contains  []byte
+	limit     int
+	forward   bool
+	offset    int64           // start offset, for a single partition
+	since     time.Time       // start time, for all partitions
+	at        map[int32]int64 // where an earlier search ended
+	view
 }
 
 const (
@@ -78,10 +67,7 @@ const (
 
 func (c *Cluster) parse(topic string, values url.Values) (s search, err error) {
 	s = search{topic: topic, partition: -1, limit: defaultRecords, offset: -1}
-	s.keys, s.values = c.texts(topic)
-	if !s.keys.Valid() {
-		s.keys, s.values = serdecore.Guess, serdecore.Guess
-	}
+	s.view = view{Encodings: c.app.Encodings(topic), schemas: c.newSchemas()}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		v := values.Get(name)
@@ -99,13 +85,13 @@ func (s *search) set(name, v string) (err error) {
 	switch name {
 	case "partition":
 		var n int64
-		if n, err = strconv.ParseInt(v, 10, 32); err != nil || n < 0 {
+		if n, err = parseNumber(v, 32); err != nil || n < 0 {
 			err = errors.New("want the number of a partition")
 		}
 		s.partition = int32(n)
 	case "offset":
 		s.forward = true
-		if s.offset, err = strconv.ParseInt(v, 10, 64); err != nil || s.offset < 0 {
+		if s.offset, err = parseNumber(v, 64); err != nil || s.offset < 0 {
 			err = errors.New("want an offset")
 		}
 	case "since":
@@ -115,8 +101,16 @@ func (s *search) set(name, v string) (err error) {
 		s.forward = name == "after"
 		s.at, err = parseOffsets(v)
 	case "key":
-		s.byKey = true
-		s.key, err = s.keys.FromText(v)
+		keys := s.Keys
+		if !keys.Valid() {
+			keys = serdecore.Guess
+		}
+		s.byKey, s.keyText = true, v
+		s.key, err = keys.FromText(v)
+	case "text":
+		if s.asText, err = strconv.ParseBool(v); err != nil {
+			err = errors.New("want true or false")
+		}
 	case "contains":
 		s.contains = []byte(v)
 	case "limit":
@@ -127,6 +121,16 @@ func (s *search) set(name, v string) (err error) {
 		err = errors.New("there is no such parameter")
 	}
 	return err
+}
+
+var thousands = regexp.MustCompile(`^\d{1,3}(,\d{3})+$`)
+
+// parseNumber parses an integer, which may have commas between its thousands as in the pages.
+func parseNumber(text string, bits int) (int64, error) {
+	if text = strings.TrimSpace(text); thousands.MatchString(text) {
+		text = strings.ReplaceAll(text, ",", "")
+	}
+	return strconv.ParseInt(text, 10, bits)
 }
 
 // parseOffsets parses offsets by partition, as formatOffsets writes them.
@@ -166,6 +170,7 @@ func (c *Cluster) Records(w http.ResponseWriter, r *http.Request) {
 		reply.Fail(w, problemOf(err))
 		return
 	}
+	c.markReplayed(ctx, s.topic, found)
 	reply.JSON(w, found)
 }
 
@@ -174,8 +179,8 @@ var errNoPartition = errors.New("no such partition")
 // A span is a range of offsets, including from and excluding to.
 type span struct{ from, to int64 }
 
-// spans returns the range to search in each partition.
-func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) {
+// partitions describes the topic of a search, with only the partitions that it covers.
+func (c *Cluster) partitions(ctx context.Context, s *search) (*Detail, error) {
 	d, err := c.describe(ctx, s.topic)
 	if err != nil {
 		return nil, err
@@ -183,6 +188,32 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 	if s.partition >= int32(len(d.Partitions)) {
 		return nil, fmt.Errorf("%w: topic %q has %d partitions, so there is no partition %d", errNoPartition, s.topic, len(d.Partitions), s.partition)
 	}
+	if s.partition >= 0 {
+		d.Partitions = d.Partitions[s.partition : s.partition+1]
+	}
+	return d, d.reachable()
+}
+
+// reachable returns an error if the offsets of a partition are unknown.
+func (d *Detail) reachable() error {
+	for _, p := range d.Partitions {
+		if p.Start < 0 || p.Stable < 0 {
+			return fmt.Errorf("partition %d has no reachable leader", p.Partition)
+		}
+	}
+	return nil
+}
+
+// uncommitted returns the number of offsets that open transactions hold back.
+func (d *Detail) uncommitted() (n int64) {
+	for _, p := range d.Partitions {
+		n += p.End - p.Stable
+	}
+	return n
+}
+
+// spans returns the range to search in each partition.
+func (c *Cluster) spans(ctx context.Context, s *search, d *Detail) (map[int32]span, error) {
 	since := map[int32]int64{}
 	if !s.since.IsZero() {
 		listed, err := c.adm.ListOffsetsAfterMilli(ctx, s.since.UnixMilli(), s.topic)
@@ -195,13 +226,7 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 	}
 	all := map[int32]span{}
 	for _, p := range d.Partitions {
-		if s.partition >= 0 && p.Partition != s.partition {
-			continue
-		}
-		if p.Start < 0 || p.End < 0 {
-			return nil, fmt.Errorf("partition %d has no reachable leader", p.Partition)
-		}
-		in := span{p.Start, p.End}
+		in := span{p.Start, p.Stable}
 		if at, ok := s.at[p.Partition]; ok && s.forward {
 			in.from = at
 		} else if ok {
@@ -210,7 +235,7 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 		if at, ok := since[p.Partition]; ok {
 			in.from = at
 		}
-		in.from, in.to = max(in.from, s.offset, p.Start), min(in.to, p.End)
+		in.from, in.to = max(in.from, s.offset, p.Start), min(in.to, p.Stable)
 		all[p.Partition] = in
 	}
 	return all, nil
@@ -218,7 +243,11 @@ func (c *Cluster) spans(ctx context.Context, s *search) (map[int32]span, error) 
 
 // search reads ever larger offset ranges, one per round, until it has enough records, reaches the end, or times out.
 func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
-	left, err := c.spans(ctx, &s)
+	d, err := c.partitions(ctx, &s)
+	if err != nil {
+		return nil, err
+	}
+	left, err := c.spans(ctx, &s, d)
 	if err != nil {
 		return nil, err
 	}
@@ -229,7 +258,8 @@ func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 	}
 	searching, stop := context.WithTimeout(ctx, brokerTimeout/2)
 	defer stop()
-	for f.count() < s.limit && len(f.cut) == 0 && searching.Err() == nil {
+	timedOut := false
+	for f.count() < s.limit && len(f.cut) == 0 && !timedOut {
 		round := map[int32]span{}
 		for p, in := range left {
 			if in.from >= in.to {
@@ -246,10 +276,12 @@ func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 		if len(round) == 0 {
 			break
 		}
-		if err := c.read(searching, s.topic, round, f.look); err != nil {
+		searched, undecoded := f.searched, f.undecoded
+		if err := c.read(searching, s.topic, round, func(r *kgo.Record) { f.look(ctx, r) }); err != nil {
 			if ctx.Err() != nil || searching.Err() == nil {
 				return nil, err
 			}
+			timedOut, f.searched, f.undecoded = true, searched, undecoded
 			for p, in := range round { // the round is incomplete, so the next search repeats it
 				f.forget(p, in)
 				if s.forward {
@@ -261,201 +293,41 @@ func (c *Cluster) search(ctx context.Context, s search) (*Found, error) {
 		}
 		step *= 4
 	}
-	return f.found(left), nil
+	found := f.found(ctx, left)
+	found.TimedOut, found.Uncommitted = timedOut, d.uncommitted()
+	return found, nil
 }
 
-// A finder collects the matches of a search.
-type finder struct {
-	search
-	kept map[int32][]*kgo.Record // in the order of their offsets
-	// cut holds, for each partition, the offset of the first match in search order that did not fit into kept.
-	cut      map[int32]int64
-	bytes    int // the size of the records in kept
-	searched int64
-}
-
-func (f *finder) count() int {
-	n := 0
-	for _, kept := range f.kept {
-		n += len(kept)
-	}
-	return n
-}
-
-func (f *finder) forget(p int32, in span) {
-	f.kept[p] = slices.DeleteFunc(f.kept[p], func(r *kgo.Record) bool { return r.Offset >= in.from && r.Offset < in.to })
-}
-
-// look keeps r if it matches. It keeps at most limit records per partition, and at most maxKept bytes in all.
-func (f *finder) look(r *kgo.Record) {
-	f.searched++
-	if at, ok := f.cut[r.Partition]; ok && f.forward && r.Offset > at || !f.matches(r) {
-		return
-	}
-	kept := f.kept[r.Partition]
-	i, _ := slices.BinarySearchFunc(kept, r.Offset, func(r *kgo.Record, offset int64) int { return cmp.Compare(r.Offset, offset) })
-	f.kept[r.Partition], f.bytes = slices.Insert(kept, i, detached(r)), f.bytes+bytesOf(r)
-	if len(kept) == f.limit {
-		f.drop(r.Partition)
-	}
-	for f.bytes > maxKept && f.count() > 1 {
-		var last *kgo.Record
-		for _, kept := range f.kept {
-			if len(kept) > 0 && (last == nil || f.compare(kept[f.farthest(kept)], last) > 0) {
-				last = kept[f.farthest(kept)]
-			}
+// matches reports whether r matches, as bytes or as it is shown. sure is false if r could not be decoded.
+func (s *search) matches(ctx context.Context, r *kgo.Record) (match, sure bool) {
+	if s.byKey {
+		if match, sure := s.hasKey(ctx, r); !match {
+			return false, sure
 		}
-		f.drop(last.Partition)
-	}
-}
-
-// farthest returns the index of a partition's last kept record in search order.
-func (f *finder) farthest(kept []*kgo.Record) int {
-	if f.forward {
-		return len(kept) - 1
-	}
-	return 0
-}
-
-// drop removes a partition's last kept record in search order. The next search will find it again.
-func (f *finder) drop(p int32) {
-	kept := f.kept[p]
-	i := f.farthest(kept)
-	f.cut[p], f.bytes = kept[i].Offset, f.bytes-bytesOf(kept[i])
-	f.kept[p] = slices.Delete(kept, i, i+1)
-}
-
-func bytesOf(r *kgo.Record) int {
-	size := len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		size += len(h.Key) + len(h.Value)
-	}
-	return size
-}
-
-// detached returns a copy of r that does not keep r's whole batch in memory. A record larger than maxKept is not
-// copied, because it will be the only record kept.
-func detached(r *kgo.Record) *kgo.Record {
-	if bytesOf(r) > maxKept {
-		return r
-	}
-	own := &kgo.Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
-	for _, h := range r.Headers {
-		own.Headers = append(own.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)})
-	}
-	return own
-}
-
-// compare orders records as they are shown.
-func (s *search) compare(a, b *kgo.Record) int {
-	order := cmp.Or(a.Timestamp.Compare(b.Timestamp), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
-	if s.forward {
-		return order
-	}
-	return -order
-}
-
-func (s *search) matches(r *kgo.Record) bool {
-	if s.byKey && !bytes.Equal(r.Key, s.key) {
-		return false
 	}
 	if s.contains == nil || bytes.Contains(r.Key, s.contains) || bytes.Contains(r.Value, s.contains) {
-		return true
+		return true, true
 	}
 	for _, h := range r.Headers {
 		if bytes.Contains(h.Value, s.contains) || strings.Contains(h.Key, string(s.contains)) {
-			return true
+			return true, true
 		}
 	}
-	shown := s.show(r)
-	return bytes.Contains(shown.Key, s.contains) || bytes.Contains(shown.Value, s.contains)
+	key, value := s.view.key(ctx, r), s.value(ctx, r)
+	has := func(d datum) bool {
+		return d.format != Null && (bytes.Contains(d.json, s.contains) || strings.Contains(d.text(), string(s.contains)))
+	}
+	return has(key) || has(value), key.err == nil && value.err == nil
 }
 
-// found builds the result: it sorts the matches by time and sets the position of the next search. Its argument holds
-// the ranges that were not searched.
-func (f *finder) found(left map[int32]span) *Found {
-	var all []*kgo.Record
-	for _, kept := range f.kept {
-		all = append(all, kept...)
+func (s *search) hasKey(ctx context.Context, r *kgo.Record) (match, sure bool) {
+	key, _, _ := s.row(r)
+	if key != nil && bytes.Equal(key, s.key) || !s.Keys.Valid() && key != nil && string(key) == s.keyText {
+		return true, true
 	}
-	slices.SortFunc(all, f.compare)
-	out, size, shown := &Found{Records: []Record{}, Searched: f.searched}, 0, 0
-	for _, r := range all {
-		if size += len(r.Key) + len(r.Value); shown == f.limit || size > maxBytes && shown > 0 {
-			break
-		}
-		shown++
-		out.Records = append(out.Records, f.show(r))
+	if _, named := schemaOf(key); !named && lastHeader(r, schemabinding.KeyHeader) == nil {
+		return false, true
 	}
-	next := map[int32]int64{}
-	for p, in := range left {
-		if next[p] = in.to; f.forward {
-			next[p] = in.from
-		}
-		if at, ok := f.cut[p]; ok {
-			f.leave(next, p, at)
-		}
-	}
-	for _, r := range all[shown:] {
-		f.leave(next, r.Partition, r.Offset)
-	}
-	for p, in := range left {
-		if f.forward && next[p] < in.to || !f.forward && next[p] > in.from {
-			out.More = formatOffsets(next)
-		}
-	}
-	return out
-}
-
-// leave moves a partition's position in next back, if needed, so that the next search covers the given offset.
-func (f *finder) leave(next map[int32]int64, partition int32, offset int64) {
-	if f.forward {
-		next[partition] = min(next[partition], offset)
-	} else {
-		next[partition] = max(next[partition], offset+1)
-	}
-}
-
-// show converts a record to its JSON form.
-func (s *search) show(r *kgo.Record) Record {
-	out := Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Bytes: len(r.Key) + len(r.Value)}
-	if bytesOf(r) > maxKept {
-		out.Key, out.Value = jsontext.Value("null"), jsontext.Value("null")
-		out.Error = fmt.Sprintf("the record has more than %d MiB, and is not shown", maxKept>>20)
-		return out
-	}
-	var why, why2 error
-	out.Key, why = shownWith(s.keys, r.Key, r.Headers, schemabinding.KeyHeader)
-	out.Value, why2 = shownWith(s.values, r.Value, r.Headers, schemabinding.ValueHeader)
-	if err := errors.Join(why, why2); err != nil {
-		out.Error = err.Error()
-	}
-	for _, h := range r.Headers {
-		value, _ := shown(serdecore.Guess, h.Value)
-		out.Headers = append(out.Headers, Header{strings.ToValidUTF8(h.Key, "\uFFFD"), value})
-	}
-	return out
-}
-
-// shownWith is like the function shown, for a key or value whose schema may be named in a record header.
-func shownWith(t serdecore.Text, src []byte, headers []kgo.RecordHeader, name string) (jsontext.Value, error) {
-	v, err := shown(t, src)
-	for _, h := range slices.Backward(headers) {
-		if err != nil && h.Key == name {
-			if whole, err := t.ToJSON(slices.Concat(h.Value, src)); err == nil {
-				return whole, nil
-			}
-			break
-		}
-	}
-	return v, err
-}
-
-// shown decodes src with t. If that fails, it returns a guess at the format along with the error.
-func shown(t serdecore.Text, src []byte) (jsontext.Value, error) {
-	v, err := t.ToJSON(src)
-	if err != nil {
-		v, _ = serdecore.Guess.ToJSON(src)
-	}
-	return v, err
+	d := s.view.key(ctx, r) // one key has an encoding for each version of its schema
+	return d.format != Null && d.text() == s.keyText, d.err == nil
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/console/internal/reply"
-	"github.com/millrace/millrace/internal/encoding/serdecore"
+	"github.com/millrace/millrace/internal/encoding/schemaclient"
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 )
@@ -30,20 +31,31 @@ type Cluster struct {
 	client *kgo.Client
 	adm    *kadm.Client
 	open   func(...kgo.Opt) (*kgo.Client, error)
-	texts  func(topic string) (keys, values serdecore.Text)
+	app    Application
 
+	server     atomic.Pointer[schemaclient.Client] // nil: schemas are read from the registry's topic
 	registry   registry
 	heartbeats heartbeats
+	replayed   replayed
 }
 
-// New returns a Cluster that creates its Kafka clients with the function open. The function texts returns the key and
-// value encodings of a topic. For an unknown topic it returns zero values.
-func New(open func(...kgo.Opt) (*kgo.Client, error), texts func(topic string) (keys, values serdecore.Text)) (*Cluster, error) {
+// An Application is what the application behind a console knows about its topics. It is zero if there is none.
+type Application struct {
+	Encodings   func(topic string) Encodings
+	DeadLetters []string // the dead-letter topics
+	Replays     string   // the topic that records which dead letters were replayed
+}
+
+// New returns a Cluster that creates its Kafka clients with the function open.
+func New(open func(...kgo.Opt) (*kgo.Client, error), app Application) (*Cluster, error) {
 	client, err := open()
 	if err != nil {
 		return nil, err
 	}
-	return &Cluster{client: client, adm: kadm.NewClient(client), open: open, texts: texts}, nil
+	if app.Encodings == nil {
+		app.Encodings = func(string) Encodings { return Encodings{} }
+	}
+	return &Cluster{client: client, adm: kadm.NewClient(client), open: open, app: app}, nil
 }
 
 // Close closes the connections.
@@ -153,7 +165,8 @@ type Partition struct {
 	Leader    int32   `json:"leader"` // -1: none
 	Replicas  []int32 `json:"replicas"`
 	InSync    []int32 `json:"inSync"`
-	Start     int64   `json:"start"` // Start and End are -1 if unknown
+	Start     int64   `json:"start"`  // Start, Stable and End are -1 if unknown
+	Stable    int64   `json:"stable"` // where the first open transaction begins, or End
 	End       int64   `json:"end"`
 }
 
@@ -163,6 +176,8 @@ type Detail struct {
 	Partitions []Partition       `json:"partitions"`
 	Configs    map[string]string `json:"configs"` // only the topic's own overrides
 	Decoded    bool              `json:"decoded"` // the application knows the encodings
+
+	id kadm.TopicID
 }
 
 // Topic describes a topic.
@@ -170,6 +185,9 @@ func (c *Cluster) Topic(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := withBrokerTimeout(r)
 	defer cancel()
 	d, err := c.describe(ctx, r.PathValue("topic"))
+	if err == nil {
+		err = c.addConfigs(ctx, d)
+	}
 	if err != nil {
 		reply.Fail(w, problemOf(err))
 		return
@@ -177,6 +195,7 @@ func (c *Cluster) Topic(w http.ResponseWriter, r *http.Request) {
 	reply.JSON(w, d)
 }
 
+// describe describes a topic, without its configs.
 func (c *Cluster) describe(ctx context.Context, name string) (*Detail, error) {
 	all, err := c.adm.ListTopicsWithInternal(ctx, name)
 	if err == nil {
@@ -189,19 +208,30 @@ func (c *Cluster) describe(ctx context.Context, name string) (*Detail, error) {
 	if groups.ListingFailed(err) {
 		return nil, err
 	}
+	// In this order, the last stable offsets are below the ends only where a transaction is open.
 	ends, err := c.adm.ListEndOffsets(ctx, name)
 	if groups.ListingFailed(err) {
 		return nil, err
 	}
-	keys, _ := c.texts(name)
-	d := &Detail{Name: name, Partitions: []Partition{}, Configs: map[string]string{}, Decoded: keys.Valid()}
+	stable, err := c.adm.ListCommittedOffsets(ctx, name)
+	if groups.ListingFailed(err) {
+		return nil, err
+	}
+	d := &Detail{Name: name, Partitions: []Partition{}, Configs: map[string]string{}, Decoded: c.app.Encodings(name).Keys.Valid(), id: all[name].ID}
 	for _, p := range all[name].Partitions.Sorted() {
 		at := groups.TopicPartition{Topic: name, Partition: p.Partition}
-		d.Partitions = append(d.Partitions, Partition{p.Partition, p.Leader, orEmpty(p.Replicas), orEmpty(p.ISR), groups.OffsetOf(starts, at), groups.OffsetOf(ends, at)})
+		end := groups.OffsetOf(ends, at)
+		d.Partitions = append(d.Partitions, Partition{
+			p.Partition, p.Leader, orEmpty(p.Replicas), orEmpty(p.ISR), groups.OffsetOf(starts, at), min(groups.OffsetOf(stable, at), end), end,
+		})
 	}
-	configs, err := c.adm.DescribeTopicConfigs(ctx, name)
+	return d, nil
+}
+
+func (c *Cluster) addConfigs(ctx context.Context, d *Detail) error {
+	configs, err := c.adm.DescribeTopicConfigs(ctx, d.Name)
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // readers of a topic need not have DescribeConfigs
-		return nil, err
+		return err
 	}
 	for _, of := range configs {
 		for _, c := range of.Configs {
@@ -210,7 +240,7 @@ func (c *Cluster) describe(ctx context.Context, name string) (*Detail, error) {
 			}
 		}
 	}
-	return d, nil
+	return nil
 }
 
 func orEmpty(all []int32) []int32 { return append([]int32{}, all...) }
@@ -221,7 +251,8 @@ type Group struct {
 	Type    string `json:"type"`
 	State   string `json:"state"`
 	Members int    `json:"members"`
-	Lag     int64  `json:"lag"` // -1: not known
+	Lag     int64  `json:"lag"`              // -1: not known
+	Unknown int    `json:"unknown,omitzero"` // partitions whose lag is unknown, and missing from Lag
 	Error   string `json:"error,omitzero"`
 }
 
@@ -261,7 +292,7 @@ func (c *Cluster) lags(ctx context.Context, described []groups.Group) []Group {
 		if p, err := groups.ProgressOf(ctx, c.adm, g); err != nil {
 			item.Error = err.Error()
 		} else {
-			item.Lag = p.Lag
+			item.Lag, item.Unknown = p.Lag, p.Unknown
 		}
 		all = append(all, item)
 	}

@@ -100,7 +100,7 @@ func (c *Cluster) addLag(ctx context.Context, sink *Connector) {
 		return
 	}
 	sink.ConsumerGroup = name
-	if p, err := groups.ProgressOf(ctx, c.adm, described[0]); err == nil && len(p.Partitions) > 0 {
+	if p, err := groups.ProgressOf(ctx, c.adm, described[0]); err == nil && len(p.Partitions) > 0 && p.Unknown == 0 {
 		sink.Lag = p.Lag
 	}
 }

@@ -101,8 +101,8 @@ func (c *Cluster) readHeartbeats(ctx context.Context, topic string, b *beats) er
 	}
 	spans := map[int32]span{}
 	for _, p := range d.Partitions {
-		if from := max(p.Start, p.End-heartbeatsBack, b.next[p.Partition]); from < p.End {
-			spans[p.Partition] = span{from, p.End}
+		if from := max(p.Start, p.Stable-heartbeatsBack, b.next[p.Partition]); from < p.Stable {
+			spans[p.Partition] = span{from, p.Stable}
 		}
 	}
 	if len(spans) == 0 {

@@ -6,173 +6,128 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"sync"
-	"sync/atomic"
+	"maps"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/console/internal/reply"
 	"github.com/millrace/millrace/internal/kafka/decompress"
+	"github.com/millrace/millrace/internal/kafka/zerocopy"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// quietTime is how long to wait for the next record of an offset range. After that the range counts as finished,
-// because compaction may have removed its last records.
-const quietTime = time.Second
+const (
+	fetchBytes          = 16 << 20
+	fetchPartitionBytes = 1 << 20
+	fetchPause          = 200 * time.Millisecond // after a fetch that failed or brought nothing
+)
 
-// read passes every record in the given offset ranges to a callback, in offset order within a partition.
+// read passes every committed record in the given offset ranges to a callback, in offset order within a partition. It
+// returns nil only once it has passed the end of every range, so it waits for a transaction that is open within one.
+//
+// It sends fetch requests itself, because a franz-go consumer can't tell a silent broker from offsets that are aborted
+// or compacted away.
 func (c *Cluster) read(ctx context.Context, topic string, spans map[int32]span, each func(*kgo.Record)) error {
-	at := map[int32]kgo.Offset{}
-	for p, in := range spans {
-		at[p] = kgo.NewOffset().At(in.from)
-	}
-	fetched := fetchSeen{busy: map[int32]bool{}}
-	client, err := decompress.Open(c.open, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: at}), kgo.KeepControlRecords(),
-		kgo.FetchMaxWait(100*time.Millisecond), kgo.WithHooks(&fetched))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	for len(at) > 0 {
-		connected := fetched.answered.Load() // the TLS handshake and the login do not count as quiet time
-		polling, cancel := context.WithTimeout(ctx, quietTime)
-		fetches := client.PollFetches(polling)
-		quiet := polling.Err() != nil && ctx.Err() == nil
-		cancel()
-		if err := fetchErr(fetches); err != nil && !quiet {
+	r := reading{c.client, topic, maps.Clone(spans), each, false}
+	maps.DeleteFunc(r.left, func(_ int32, in span) bool { return in.from >= in.to })
+	for len(r.left) > 0 {
+		r.advanced = false
+		topics, err := c.adm.ListTopicsWithInternal(ctx, topic)
+		if err == nil {
+			err = r.round(ctx, topics[topic])
+		}
+		if _, ok := errors.AsType[unreadable](err); ok {
 			return err
 		}
-		if quiet && connected && fetched.idle() {
-			return nil
+		if !r.advanced && backoff.Sleep(ctx, fetchPause) != nil {
+			return fmt.Errorf("read topic %q: %w", topic, errors.Join(ctx.Err(), err))
 		}
-		fetches.EachRecord(func(r *kgo.Record) {
-			if r.Offset < spans[r.Partition].to && !r.Attrs.IsControl() {
-				each(r)
-			}
-			if r.Offset+1 >= spans[r.Partition].to {
-				delete(at, r.Partition)
-			}
-		})
 	}
 	return nil
 }
 
-// fetchSeen is a client hook that tracks whether any broker has responded to a fetch, and whether the client is still
-// processing a response.
-type fetchSeen struct {
-	answered atomic.Bool
+// An unreadable is an error that another fetch would meet again.
+type unreadable struct{ error }
 
-	mu   sync.Mutex
-	busy map[int32]bool // brokers that have responded and have not been sent the next fetch
+func (u unreadable) Unwrap() error { return u.error }
+
+// A reading is the state of one call of read.
+type reading struct {
+	client   *kgo.Client
+	topic    string
+	left     map[int32]span // has no empty ranges
+	each     func(*kgo.Record)
+	advanced bool // in this round
 }
 
-func (f *fetchSeen) idle() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.busy) == 0
-}
-
-// OnBrokerWrite implements kgo.HookBrokerWrite.
-func (f *fetchSeen) OnBrokerWrite(broker kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
-	if key == kmsg.Fetch.Int16() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		delete(f.busy, broker.NodeID)
+// round fetches once from each leader of the partitions that are left.
+func (r *reading) round(ctx context.Context, t kadm.TopicDetail) error {
+	if t.Err != nil {
+		return unreadable{fmt.Errorf("topic %q: %w", r.topic, t.Err)}
 	}
-}
-
-// OnBrokerRead implements kgo.HookBrokerRead.
-func (f *fetchSeen) OnBrokerRead(broker kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
-	if key == kmsg.Fetch.Int16() && err == nil {
-		f.answered.Store(true)
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.busy[broker.NodeID] = true
+	var errs []error
+	byLeader := map[int32][]kmsg.FetchRequestTopicPartition{}
+	for number, in := range r.left {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = number, in.from, fetchPartitionBytes
+		if known, ok := t.Partitions[number]; ok && known.Leader >= 0 {
+			byLeader[known.Leader] = append(byLeader[known.Leader], p)
+		} else {
+			errs = append(errs, fmt.Errorf("partition %d has no leader", number))
+		}
 	}
+	for leader, partitions := range byLeader {
+		req := kmsg.NewPtrFetchRequest()
+		req.ReplicaID, req.IsolationLevel, req.MaxBytes = -1, 1, fetchBytes
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic, TopicID: t.ID, Partitions: partitions}}
+		resp, err := zerocopy.FetchBy(ctx, r.client.Broker(int(leader)).Request, req)
+		if err == nil {
+			err = r.take(resp)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
-func fetchErr(fetches kgo.Fetches) error {
-	errs := fetches.Errors()
-	switch {
-	case len(errs) == 0:
+// take passes the records of a response on, and moves the ranges past them.
+func (r *reading) take(resp *kmsg.FetchResponse) error {
+	errs := []error{kerr.ErrorForCode(resp.ErrorCode)}
+	codecs := decompress.Of(r.client).Fetch()
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			errs = append(errs, r.takePartition(&t.Partitions[i], codecs))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (r *reading) takePartition(raw *kmsg.FetchResponseTopicPartition, codecs kgo.Decompressor) error {
+	in, ok := r.left[raw.Partition]
+	if !ok {
 		return nil
-	case errs[0].Topic == "":
-		return errs[0].Err
 	}
-	return fmt.Errorf("read partition %d of topic %q: %w", errs[0].Partition, errs[0].Topic, errs[0].Err)
-}
-
-// A tail is a live view of a topic's new records. It sends at most tailMost records per tailEvery, which is about as
-// many as a person can follow.
-const (
-	tailEvery = 250 * time.Millisecond
-	tailMost  = 50
-)
-
-// Tail sends the new records of a topic as server-sent events.
-func (c *Cluster) Tail(w http.ResponseWriter, r *http.Request) {
-	s, err := c.parse(r.PathValue("topic"), r.URL.Query())
-	if err != nil {
-		reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "bad-request", err))
-		return
-	}
-	ctx, cancel := withBrokerTimeout(r)
-	spans, err := c.spans(ctx, &s)
-	cancel()
-	if err != nil {
-		reply.Fail(w, problemOf(err))
-		return
-	}
-	at := map[int32]kgo.Offset{}
-	for p, in := range spans {
-		at[p] = kgo.NewOffset().At(in.to)
-	}
-	client, err := decompress.Open(c.open, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: at}))
-	if err != nil {
-		reply.Fail(w, problemOf(err))
-		return
-	}
-	defer client.Close()
-	events := reply.NewEvents(w)
-	defer events.Close()
-	if err := events.Send("begin", struct{}{}); err != nil {
-		return
-	}
-	if err := s.tail(r.Context(), client, events); err != nil && !errors.Is(err, context.Canceled) {
-		_ = events.Send("problem", problemOf(err))
-	}
-}
-
-// A Skipped is the number of records that a tail left out because of its rate limit.
-type Skipped struct {
-	Count int `json:"count"`
-}
-
-func (s *search) tail(ctx context.Context, client *decompress.Consumer, events *reply.Events) error {
-	sent, skipped, since := 0, 0, time.Now()
-	for {
-		fetches := client.PollFetches(ctx)
-		if err := fetchErr(fetches); err != nil {
-			return err
-		}
-		if now := time.Now(); now.Sub(since) >= tailEvery {
-			if skipped > 0 && events.Send("skipped", Skipped{skipped}) != nil {
-				return nil
-			}
-			sent, skipped, since = 0, 0, now
-		}
-		for _, r := range fetches.Records() {
-			switch {
-			case sent >= tailMost:
-				skipped++ // counted whether or not it matches
-			case s.matches(r):
-				sent++
-				if events.Send("record", s.show(r)) != nil {
-					return nil // the client has disconnected
-				}
-			}
+	options := kgo.ProcessFetchPartitionOpts{Topic: r.topic, Partition: raw.Partition, Offset: in.from, IsolationLevel: kgo.ReadCommitted()}
+	fetched, next := kgo.ProcessFetchPartition(options, raw, codecs, nil)
+	for _, record := range fetched.Records {
+		if record.Offset < in.to {
+			r.each(record)
 		}
 	}
+	r.advanced = r.advanced || next > in.from
+	if next >= in.to {
+		delete(r.left, raw.Partition)
+		return nil
+	}
+	r.left[raw.Partition] = span{next, in.to}
+	if fetched.Err == nil || errors.Is(fetched.Err, decompress.ErrPostponed) {
+		return nil
+	}
+	err := fmt.Errorf("read partition %d of topic %q at offset %d: %w", raw.Partition, r.topic, next, fetched.Err)
+	if kerr.IsRetriable(fetched.Err) {
+		return err
+	}
+	return unreadable{err}
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/millrace/millrace/broker"
 )
 
-// slowCodecs take longer than quietTime for each batch.
+// slowCodecs take seconds for each batch.
 type slowCodecs struct{}
 
 func (slowCodecs) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	<-time.After(3 * quietTime)
+	<-time.After(3 * time.Second)
 	return kgo.DefaultDecompressor().Decompress(src, codec)
 }
 
@@ -43,17 +43,19 @@ func TestRecordsAreReadWhereConnectingAndDecompressingAreSlow(t *testing.T) {
 
 		slow := kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			select {
-			case <-time.After(quietTime * 6 / 5):
+			case <-time.After(1200 * time.Millisecond):
 				return b.Dial(ctx, network, addr)
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
 		})
-		c := Cluster{open: func(opts ...kgo.Opt) (*kgo.Client, error) {
+		c, err := New(func(opts ...kgo.Opt) (*kgo.Client, error) {
 			return kgo.NewClient(append(append([]kgo.Opt{kgo.WithDecompressor(slowCodecs{})}, opts...), kgo.SeedBrokers(b.Bootstrap()...), kgo.DisableClientMetrics(), slow)...)
-		}}
+		}, Application{})
+		check(err)
+		defer c.Close()
 		n := 0
-		check(c.read(t.Context(), "orders", map[int32]span{0: {0, 2}}, func(*kgo.Record) { n++ }))
+		check(c.read(t.Context(), "orders", map[int32]span{0: {0, 1}}, func(*kgo.Record) { n++ }))
 		if n != 1 {
 			t.Errorf("read %d records, want 1", n)
 		}

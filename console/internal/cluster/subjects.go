@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -52,8 +53,8 @@ func latest(s *subjects.State, n subjects.Name) *subjects.Version {
 
 // withSubjects reads the registry's topic to its end and passes the resulting state to a callback. A cluster without
 // the topic has no subjects.
-func (c *Cluster) withSubjects(r *http.Request, look func(*subjects.State)) error {
-	ctx, cancel := withBrokerTimeout(r)
+func (c *Cluster) withSubjects(ctx context.Context, look func(*subjects.State)) error {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	known := &c.registry
 	known.mu.Lock()
@@ -82,7 +83,7 @@ func (c *Cluster) withSubjects(r *http.Request, look func(*subjects.State)) erro
 func (c *Cluster) Subjects(w http.ResponseWriter, r *http.Request) {
 	var names []string
 	versions := map[string]*subjects.Version{}
-	err := c.withSubjects(r, func(s *subjects.State) {
+	err := c.withSubjects(r.Context(), func(s *subjects.State) {
 		for n := range s.Subjects(subjects.Name{Context: subjects.AnyContext}) {
 			names, versions[n.String()] = append(names, n.String()), latest(s, n)
 		}
@@ -107,7 +108,7 @@ func (c *Cluster) Subject(w http.ResponseWriter, r *http.Request) {
 	n, number := subjects.ParseName(r.PathValue("subject"), subjects.DefaultContext), r.URL.Query().Get("version")
 	var answer Subject
 	var shown *subjects.Version
-	err := c.withSubjects(r, func(s *subjects.State) {
+	err := c.withSubjects(r.Context(), func(s *subjects.State) {
 		if number == "" {
 			shown = latest(s, n)
 		}
