@@ -1,7 +1,7 @@
 // The subjects of the cluster's schema registry, and their versions.
-import {useState} from 'preact/hooks'
 import {address, parse, usePoll, write} from './api.js'
 import {Failure, Field, html, number, Table} from './parts.js'
+import {useSearch} from './query.js'
 
 const link = (subject, version = '') => `#/schemas/${encodeURIComponent(subject)}/${version}`
 
@@ -31,7 +31,7 @@ const Subject = ({name, version}) => {
 }
 
 export const Schemas = ({place: [name, version = '']}) => {
-  const [search, set] = useState('')
+  const [search, set] = useSearch()
   const {data, error} = usePoll(name ? null : address('./api/subjects', {search}), 5000)
   if (name) return html`<${Subject} key=${name} name=${name} version=${version} />`
   return html`<h1>Schemas</h1>
