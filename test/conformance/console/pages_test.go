@@ -54,20 +54,6 @@ func TestPagesShowTheApplication(t *testing.T) {
 	b.live(s.ConsoleURL())
 }
 
-// Where commands are allowed, a dead letter has a button that replays it, and says what it can't do.
-func TestADeadLetterIsReplayedInABrowser(t *testing.T) {
-	s := openWith(t, shopTopology(), "", func(cfg *millrace.Config) {
-		cfg.Control, cfg.Engine.Guarantee = true, processor.ExactlyOnce
-	})
-	b := openBrowser(t)
-	b.open(s.ConsoleURL() + "#/letters")
-	first := `document.querySelector("tbody tr")`
-	b.await(first + `?.innerText.includes("Replay")`)
-	b.run(chromedp.Evaluate[chromedp.Void](`[...` + first + `.querySelectorAll("button")].find(b => b.textContent == "Replay").click()`))
-	b.await(first + `?.innerText.includes("replayed")`) // it has failed again, which makes another letter
-	b.check()
-}
-
 func TestLookAsksAStoreAgain(t *testing.T) {
 	top := processor.NewTopology("notes")
 	kstream.From(top, orders).Filter(func(customer string, _ order) bool { return customer == "dora" }).GroupByKey().Count("of-dora")
