@@ -36,6 +36,8 @@ type Console struct {
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 	control  bool
+	mux      *http.ServeMux
+	sql      bool // ServeSQL was called
 }
 
 // An Option configures a Console.
@@ -87,7 +89,7 @@ func ForCluster(token string, options ...kgo.Opt) (*Console, error) {
 	}
 	// An empty topology tells the pages that there is no application.
 	mux.HandleFunc("GET /api/topology", func(w http.ResponseWriter, _ *http.Request) {
-		reply.JSON(w, processor.Description{SubTopologies: []processor.SubDescription{}, InternalTopics: []processor.InternalTopic{}})
+		reply.JSON(w, noTopology{SQL: c.sql})
 	})
 	c.handler = c.requests.count(guard(token, mux))
 	return c, nil
@@ -104,7 +106,7 @@ func newConsole() (*Console, *http.ServeMux) {
 		reply.Fail(w, reply.NewProblem(http.StatusNotFound, "no-such-path", fmt.Errorf("there is no %s %s: see /openapi.json", r.Method, r.URL.Path)))
 	})
 	mux.Handle("/", pages.Handler())
-	return &Console{requests: newRequests(), stop: func() {}}, mux
+	return &Console{requests: newRequests(), stop: func() {}, mux: mux}, mux
 }
 
 func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.Client, error), app cluster.Application) (err error) {

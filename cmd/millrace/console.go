@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/cmd/millrace/internal/sqlcmd"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/app/monitor"
 	"github.com/millrace/millrace/internal/encoding/schemaclient"
@@ -22,11 +23,12 @@ import (
 func newConsole(f *cli.Flags) *cobra.Command {
 	var listen, token string
 	var registry cli.Registry
+	var sql *sqlcmd.Page
 	cmd := &cobra.Command{
 		Use: "console", Short: "Show a cluster's topics, records and groups in a browser", Args: cli.Args(cobra.NoArgs),
 		Long: `Show a cluster's topics, records and groups in a browser, until interrupted. The console is
 read-only. A Millrace application serves its own console at its --http address, which also
-shows its topology and state.
+shows its topology and state. Give that address as --http to query its stores with SQL here.
 
 Records that name a schema are shown as JSON. Without --registry, the console reads Avro and
 JSON schemas from the cluster's topic _schemas. Protobuf needs --registry.`,
@@ -53,6 +55,12 @@ JSON schemas from the cluster's topic _schemas. Protobuf needs --registry.`,
 			}
 			defer c.Close()
 			c.UseRegistry((*schema.Registry)(schemas))
+			if ok, err := sql.Open(token); err != nil {
+				return err
+			} else if ok {
+				defer sql.Close()
+				c.ServeSQL(sql)
+			}
 			return serveConsole(cmd.Context(), listen, c, func(url string) error {
 				_, err := fmt.Fprintln(cmd.OutOrStdout(), "console at", url)
 				return err
@@ -62,8 +70,9 @@ JSON schemas from the cluster's topic _schemas. Protobuf needs --registry.`,
 	f.Add(cmd)
 	registry.Add(cmd.Flags())
 	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:8093", "`host:port` to listen on; port 0 picks a free port")
-	cmd.Flags().StringVar(&token, "http-token", os.Getenv("MILLRACE_HTTP_TOKEN"), "token that browsers must present; prefer $MILLRACE_HTTP_TOKEN")
+	cmd.Flags().StringVar(&token, "http-token", os.Getenv("MILLRACE_HTTP_TOKEN"), "token that browsers must present, and that the application gets; prefer $MILLRACE_HTTP_TOKEN")
 	cmd.Flags().Lookup("http-token").DefValue = ""
+	sql = sqlcmd.NewPage(cmd)
 	return cmd
 }
 

@@ -38,6 +38,7 @@ const (
 	guide            = "../../docs/guide/cli.md"
 	brokerGuide      = "../../docs/guide/broker.md"
 	consoleGuide     = "../../docs/guide/console.md"
+	sqlGuide         = "../../docs/guide/sql.md"
 )
 
 // An example is a command of the guide and what it says that the command prints.
@@ -159,7 +160,7 @@ func TestGuideOfTheConsole(t *testing.T) {
 	t.Setenv("MILLRACE_HTTP", strings.Trim(i.ConsoleURL(), "/"))
 	run := asShell(t, i.BrokerAddr())
 	run(fmt.Sprintf("millrace app query counts --after lines:%d:%d", r.Partition, r.Offset)) // until it is counted
-	for _, e := range examplesOf(t, consoleGuide) {
+	for _, e := range slices.Concat(examplesOf(t, sqlGuide), examplesOf(t, consoleGuide)) {
 		if got := run(e.command); !pattern(e.want).MatchString(got) {
 			t.Errorf("$ %s\nprints\n%s\nwant\n%s", e.command, got, e.want)
 		}
@@ -230,7 +231,7 @@ func TestGuideOfTheBroker(t *testing.T) {
 // Every command has an example.
 func TestGuideIsComplete(t *testing.T) {
 	text := ""
-	for _, e := range slices.Concat(examplesOf(t, commandReference), examplesOf(t, consoleGuide), examplesOf(t, mirrorTopicsGuide)) {
+	for _, e := range slices.Concat(examplesOf(t, commandReference), examplesOf(t, consoleGuide), examplesOf(t, sqlGuide), examplesOf(t, mirrorTopicsGuide)) {
 		text += e.command + "\n"
 	}
 	for _, page := range []string{"../../docs/guide/pipelines.md", "../../docs/guide/mirror.md", "../../docs/guide/registry.md"} {

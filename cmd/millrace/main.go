@@ -14,6 +14,7 @@
 //	millrace brokers list|remove
 //	millrace mirrors list|promote|stop|resume
 //	millrace app status|topology|stores|query|snapshot|reset|rescale
+//	millrace sql [STATEMENT]
 //	millrace acls list|add|remove|explain
 //	millrace contexts set|use|list|delete
 //	millrace doctor
@@ -45,6 +46,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/perf"
 	"github.com/millrace/millrace/cmd/millrace/internal/records"
 	"github.com/millrace/millrace/cmd/millrace/internal/running"
+	"github.com/millrace/millrace/cmd/millrace/internal/sqlcmd"
 	"github.com/millrace/millrace/cmd/millrace/internal/subjects"
 	"github.com/millrace/millrace/cmd/millrace/internal/topology"
 	"github.com/millrace/millrace/internal/app/version"
@@ -68,7 +70,7 @@ func newRoot(f *cli.Flags) *cobra.Command {
 	root := cli.Group("millrace", "Stream processing in Go, with a Kafka-compatible broker",
 		newBroker(), newConsole(f), newRegistry(f), newConnect(f),
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
-		mirroring.New(f), cli.NewContexts(), subjects.New(),
+		mirroring.New(f), cli.NewContexts(), subjects.New(), sqlcmd.New(),
 		partitions.New(f), partitions.NewBrokers(f), links.New(f),
 		topology.New(), acls.New(f), admin.NewUsers(f), admin.NewQuotas(f),
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))

@@ -28,6 +28,7 @@ import (
 type Stores struct {
 	app            *processor.App
 	scans, watches semaphore
+	shapes         sync.Map // of *plan.Store to Shape
 
 	mu    sync.Mutex
 	known map[string]query.JSONRows
@@ -58,6 +59,7 @@ type Store struct {
 	// Topology is the name of the store's topology, if the application has several.
 	Topology string            `json:"topology,omitzero"`
 	Indexes  []query.JSONIndex `json:"indexes,omitzero"`
+	Shape
 }
 
 // List lists all stores.
@@ -71,6 +73,7 @@ func (s *Stores) List(w http.ResponseWriter, _ *http.Request) {
 				st.Indexes = rows.Indexes()
 				st.Serdes, _, _ = strings.Cut(rows.Serdes(), ",size=")
 				st.Serdes, _, _ = strings.Cut(st.Serdes, ",gap=")
+				st.Shape = s.shapeOf(sub, def, st.Global)
 			}
 			all = append(all, st)
 		}

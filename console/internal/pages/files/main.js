@@ -11,6 +11,7 @@ import {Connectors} from './connectors.js'
 import {DeadLetters} from './letters.js'
 import {Groups} from './groups.js'
 import {Schemas} from './schemas.js'
+import {SQL} from './sql.js'
 import {Stores} from './stores.js'
 import {Topics} from './topics.js'
 import {Transactions} from './transactions.js'
@@ -20,6 +21,7 @@ const pages = [
   ['stores', 'Stores', Stores, true],
   ['charts', 'Last hour', Charts, true],
   ['letters', 'Dead letters', DeadLetters, true],
+  ['sql', 'SQL', SQL],
   ['topics', 'Topics', Topics],
   ['groups', 'Groups', Groups],
   ['transactions', 'Transactions', Transactions],
@@ -56,7 +58,7 @@ const Console = () => {
   const [name, ...rest] = usePlace()
   const {data, error} = usePoll('./api/topology')
   const alone = data?.subTopologies.length === 0 // a cluster without an application
-  const shown = pages.filter(([, , , application]) => !alone || !application)
+  const shown = pages.filter(([, , , application]) => !alone || !application).filter(([id]) => id !== 'sql' || data?.sql)
   const page = shown.find(([id]) => id === name) ?? shown[0]
   const app = data?.application || 'Millrace'
   useEffect(() => { document.title = `${page[1]} · ${app}` }, [page[1], app])
