@@ -56,6 +56,15 @@ type found[V any] struct {
 	expired bool
 }
 
+// TracedValue implements [plan.Wrapper].
+func (f *found[V]) TracedValue() any {
+	shown := tracedMatch{Pattern: f.match.names.pattern, TimedOut: f.expired}
+	for n := f.match.last; n != nil; n = n.before {
+		shown.Events = append(shown.Events, tracedEvent{f.match.names.stages[n.stage], n.time, &n.event})
+	}
+	return shown.inOrder()
+}
+
 // only selects the matches or, if expired is true, the timed-out partial matches. It maps them with the given function.
 func only[K, V, R any](all *kstream.KStream[K, found[V]], expired bool, of func(Match[V]) R) *kstream.KStream[K, R] {
 	return all.FlatMapValues(func(f found[V]) []R {
@@ -125,7 +134,7 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 		}
 		d.chunks = d.clock.Portions(d.crowded)
 		env.InPortions(n, &d.chunks)
-		return flow.Take(d.process)
+		return flow.Take(d.here, d.process)
 	}, def)
 	out.Keys, out.Node.Use.TakesHeaders = serdeconv.Erase(keys), o.lateness > 0
 	for _, m := range machines {
@@ -212,6 +221,7 @@ func (d *detection[K, V]) process(r processor.Record[K, V]) error {
 			return err
 		}
 		d.clock.Before(d.wakeAt(r.Timestamp))
+		d.here.Explain(plan.Deferred, "it waits for earlier events until the watermark has passed its time plus the Lateness")
 	case d.lateness > 0 && !d.lenient:
 		return d.tooLate(r, behind)
 	}

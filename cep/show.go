@@ -25,6 +25,25 @@ type shownEvent struct {
 	Value     jsontext.Value `json:"value"`
 }
 
+// A tracedMatch is a match as a trace shows it.
+type tracedMatch struct {
+	Pattern  string        `json:"pattern"`
+	TimedOut bool          `json:"timedOut,omitzero"`
+	Events   []tracedEvent `json:"events"`
+}
+
+type tracedEvent struct {
+	Stage     string `json:"stage"`
+	Timestamp int64  `json:"timestamp"`
+	Value     any    `json:"value"`
+}
+
+// inOrder reverses the events, which were collected from the last to the first.
+func (m tracedMatch) inOrder() tracedMatch {
+	slices.Reverse(m.Events)
+	return m
+}
+
 // showRows defines how queries display a detection's store: the partial matches of each key.
 func showRows[T any](keys serdecore.Text, events serde.Serde[T], rows serde.Serde[*row[T]], patterns []*machine[T]) *plan.Shown {
 	text := serdeconv.Text(events)

@@ -149,6 +149,8 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, histo
 	mux.HandleFunc("GET /api/app", answer(func(ctx context.Context) any { return application.All(ctx, app) }))
 	mux.HandleFunc("GET /api/history", answer(func(ctx context.Context) any { return history.All(ctx) }))
 	mux.HandleFunc("GET /api/topology", answer(func(context.Context) any { return app.Describe() }))
+	mux.HandleFunc("GET "+application.TracePath, application.Trace(app, application.TracePath))
+	mux.HandleFunc("GET "+application.OwnTracePath, application.Trace(app, application.OwnTracePath))
 	c.copies = application.NewSnapshots(app)
 	mux.HandleFunc("GET "+application.SnapshotPath, c.copies.Begin)
 	mux.HandleFunc("GET "+application.SnapshotPath+"/{snapshot}/tasks/{task}", c.copies.Task)

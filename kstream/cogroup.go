@@ -50,6 +50,9 @@ func (c *Cogrouped[K, A]) And[V any](g *Grouped[K, V], add func(A, V) A) *Cogrou
 	return &Cogrouped[K, A]{ends: append(slices.Clip(c.ends), partsOf[K](*g.end(), add)), options: c.options}
 }
 
+// TracedValue implements [plan.Wrapper].
+func (*part[A]) TracedValue() any { return "(the value that cogroup got)" }
+
 // partsOf turns the values of a stream into parts. A task reuses one closure for all its parts. That is safe because
 // the aggregation calls the closure before the next record arrives.
 func partsOf[K, V, A any](s flow.Stream, add func(A, V) A) flow.Stream {

@@ -39,7 +39,7 @@ func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK,
 	keys := serdeconv.Restore[GK](global.Keys())
 	nullValue := flow.NullValue[V](*s.end())
 	out := flow.Then(*s.end(), op, "", func(env plan.Env, n *plan.Node, next flow.Next[K, R]) flow.Next[K, V] {
-		rows := table.GlobalRows[GK, GV](global, env)
+		here, rows := flow.PlaceOf(env, n), table.GlobalRows[GK, GV](global, env)
 		return func(r processor.Record[K, V]) error {
 			if nullValue != nil && nullValue(r.Value) {
 				env.Drop(n, "null value")
@@ -55,6 +55,9 @@ func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK,
 			} else if !left {
 				env.Drop(n, "null key of a global table")
 				return nil
+			}
+			if !row.OK && here.Tracing() {
+				here.NoRow(global.OwnStore(), new(key))
 			}
 			result, ok := join(r.Value, row)
 			if !ok {

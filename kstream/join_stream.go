@@ -140,7 +140,7 @@ func joinStreams[K, L, R, Out any](left *KStream[K, L], right *KStream[K, R], ki
 			j.chunks.Rest = func() error { return j.emitRest(&j.chunks) }
 			env.InPortions(n, &j.chunks)
 		}
-		return flow.Take(j.process)
+		return flow.Take(j.here, j.process)
 	}, stores...)
 	out.Keys, out.Node.UsesWatermark = serdeconv.Erase(keys), true
 	if kind != innerJoin {
@@ -174,6 +174,14 @@ type pair[L, R any] struct {
 type sided[L, R any] struct {
 	pair[L, R]
 	spares *plan.Spares[sided[L, R]] // the pool that the join returns it to
+}
+
+// TracedValue implements [plan.Wrapper].
+func (s *sided[L, R]) TracedValue() any {
+	if s.left.OK {
+		return &s.left.Value
+	}
+	return &s.right.Value
 }
 
 // side adds the operator that puts each value of s into its side of a sided.
@@ -287,6 +295,11 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	if err := other.findMatches(r.Key, max(0, r.Timestamp-own.before)); err != nil {
 		return err
 	}
+	if len(other.matches) == 0 && j.here.Tracing() {
+		explainUnmatched(j.here, r.Value.left.OK, plan.Missed{
+			Start: max(0, r.Timestamp-own.before), End: other.lastAt, ClosesAt: other.lastAt + j.grace + 1, Watermark: *j.observed,
+		})
+	}
 	if _, err := own.store.Put(r.Key, r.Timestamp, *v, r.Timestamp); err != nil {
 		return err
 	}
@@ -307,6 +320,19 @@ func processSide[K, V, O, L, R, Out any](j *streamJoin[K, L, R, Out], r *process
 	default:
 		return j.unmatched.add(r.Key, r.Timestamp, &r.Value.pair)
 	}
+}
+
+// explainUnmatched reports to a trace that a record has found no partner in its join window.
+func explainUnmatched(here flow.Place, isLeft bool, window plan.Missed) {
+	other := "left"
+	if isLeft {
+		other = "right"
+	}
+	if window.Watermark >= window.ClosesAt {
+		here.ExplainWindow(plan.Late, "its join window has closed, and the join has no record of the "+other+" stream for it", window)
+		return
+	}
+	here.ExplainWindow(plan.Unmatched, "the "+other+" stream has no record in its join window so far", window)
 }
 
 // joinMatches emits a result for each record of the stream other that matches r.

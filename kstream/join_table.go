@@ -3,6 +3,7 @@
 package kstream
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
@@ -33,6 +34,18 @@ func (s *KStream[K, V]) LeftJoinTable[V2, R any](t *ktable.KTable[K, V2], f func
 	}, true, gather(options), inOrder[K, V]))
 }
 
+// missingRow returns the text with which a trace explains that a table has no row for a record.
+func missingRow(stores []*plan.Store, asOf bool) string {
+	text := "the table has no row for the key"
+	if asOf {
+		text += " at the record's time"
+	}
+	if len(stores) > 0 {
+		text += fmt.Sprintf(" (store %q)", stores[0].Name)
+	}
+	return text
+}
+
 // joinTable follows KStreamKTableJoin of Kafka Streams.
 func joinTable(in flow.Stream, t *table.Table, op string, result *statestore.Type, join func(result, value, row any), left bool, o streamOptions,
 	wait func(in flow.Stream, name string, grace time.Duration) flow.Stream,
@@ -56,9 +69,13 @@ func joinTable(in flow.Stream, t *table.Table, op string, result *statestore.Typ
 		in.Node.LooksUp = t.Changes().Node
 	}
 	nullKey, nullValue := flow.NullTest(in.KeySerde(op)), flow.NullTest(in.Nulls())
-	out := in.ThenDirect(op, "", in.With(result), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	missing := missingRow(stores, timed)
+	out := in.ThenDirect(op, "", in.With(result), func(env plan.Env, n *plan.Node, next flow.Entry) (self flow.Entry) {
 		here, find, place := flow.PlaceOf(env, n), earlier.AsOf(env, n), result.New()
 		return func(r flow.Record) (err error) {
+			if here.Diverts() {
+				return here.Trace(r, self)
+			}
 			here.Enter()
 			if nullValue != nil && nullValue(r.Value) {
 				env.Drop(n, "null value")
@@ -73,9 +90,11 @@ func joinTable(in flow.Stream, t *table.Table, op string, result *statestore.Typ
 				env.Drop(n, "null key")
 				return nil
 			}
-			if row == nil && !left {
-				env.Drop(n, plan.NoRow)
-				return nil
+			if row == nil {
+				if here.Explain(plan.Unmatched, missing); !left {
+					env.Drop(n, plan.NoRow)
+					return nil
+				}
 			}
 			join(place, r.Value, row)
 			r.Value = place

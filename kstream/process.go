@@ -52,7 +52,7 @@ func (s *KStream[K, V]) ProcessValuesWith[V2 any](name string, open func(pc *pro
 // process adds a custom processor. If keepsKey is true, K2 must be K. Every call through a closure copies the record,
 // so there is only one closure before the program's function and one after it.
 func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), keepsKey bool, stores []processor.StoreRef) flow.Stream {
-	out := s.end().InOrder().TryThenDirect(op, name, flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) (flow.Entry, error) {
+	out := s.end().InOrder().TryThenDirect(op, name, flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) (self flow.Entry, _ error) {
 		var key K // of the current record
 		current, here := &forwardState[K2]{timestamp: plan.NoTime}, flow.PlaceOf(env, n)
 		if keepsKey {
@@ -62,6 +62,9 @@ func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*pro
 		*opaque.In(pc) = plan.Scope[processor.Record[K2, V2]]{Env: env, Node: n, Forward: forwarding(env, n, current, flow.Send[K2, V2](next))}
 		f, err := open(pc)
 		return func(in flow.Record) error {
+			if here.Diverts() {
+				return here.Trace(in, self)
+			}
 			here.Enter()
 			r := flow.Typed[K, V](in)
 			if current.timestamp = r.Timestamp; keepsKey {

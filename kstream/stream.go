@@ -56,9 +56,12 @@ func withValues(s *flow.Stream, values serdecore.Untyped) *flow.Stream {
 
 // filtered adds an operator that forwards the records for which keep returns true.
 func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stream {
-	out := s.ThenDirect(op, "", s.Types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	out := s.ThenDirect(op, "", s.Types, func(env plan.Env, n *plan.Node, next flow.Entry) (self flow.Entry) {
 		here := flow.PlaceOf(env, n)
 		return func(r flow.Record) error {
+			if here.Diverts() {
+				return here.Trace(r, self)
+			}
 			if here.Enter(); !keep(r) {
 				return nil
 			}
@@ -73,9 +76,12 @@ func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stre
 // replaces, or nil for a part that stays. f writes the new parts through the pointers that it receives.
 func mapped(s flow.Stream, op string, key, value *statestore.Type, f func(r flow.Record, key, value any)) flow.Stream {
 	types := flow.Types{Key: cmp.Or(key, s.Key), Value: cmp.Or(value, s.Value)}
-	out := s.ThenDirect(op, "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	out := s.ThenDirect(op, "", types, func(env plan.Env, n *plan.Node, next flow.Entry) (self flow.Entry) {
 		here, newKey, newValue := flow.PlaceOf(env, n), types.Key.New(), types.Value.New()
 		return func(r flow.Record) error {
+			if here.Diverts() {
+				return here.Trace(r, self)
+			}
 			here.Enter()
 			if f(r, newKey, newValue); key != nil {
 				r.Key = newKey

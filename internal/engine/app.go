@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/standby"
 	"github.com/millrace/millrace/internal/engine/takeover"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/task/keytrace"
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -73,6 +74,7 @@ type App struct {
 	replays replays
 	dropLog *dropLog
 	times   *task.StepTimes
+	traces  keytrace.Hub
 
 	// mu guards the fields below, the task table, and the fields of other types that say so. A worker's mutex may be
 	// taken while mu is held.

@@ -36,7 +36,7 @@ func (gs *globalTables) open(ctx context.Context) error {
 	for _, sub := range a.plan.Globals {
 		g := &globalTable{sub: sub}
 		g.Table = global.New(global.Env{
-			Stores: &a.stores, Policies: a.cfg.Policies, Interceptors: a.cfg.Interceptors,
+			Stores: &a.stores, Policies: a.cfg.Policies, Interceptors: a.cfg.Interceptors, Follow: &a.traces,
 			Pause:      func(ms int64) error { return backoff.Sleep(a.hard, time.Duration(ms)*time.Millisecond) },
 			Report:     func(e *task.RecordError) { g.failures.report(a.log, e) },
 			Output:     a.output,

@@ -124,7 +124,7 @@ func (ts *taskStarter) prepare(t *assignedTask, before chan struct{}) error {
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
 		ConfirmEvery: confirmationMaxAge.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), ChunkRows: a.workers.chunkRows(),
 		Keys: a.keys.rule, Space: a.memory.ordering.Load(), CombineBytes: a.memory.combineBytes(a.topics.Load()),
-		Global: a.globals.store, Times: a.times, Trace: a.cfg.Trace, Interceptors: a.cfg.Interceptors, Retrying: ts.retrying(),
+		Global: a.globals.store, Times: a.times, Trace: a.cfg.Trace, Follow: &a.traces, Interceptors: a.cfg.Interceptors, Retrying: ts.retrying(),
 		Policies: a.cfg.Policies, Pause: t.sleep, Report: func(e *task.RecordError) { t.failures.report(a.log, e) },
 	})
 	return err

@@ -9,6 +9,19 @@ type At struct {
 	// starts on a record, and false if it resumes after its downstream nodes have returned. For all other records Timer
 	// is nil, which costs one comparison per node.
 	Timer func(next int32, begins bool)
+	// Tracer is set while somebody follows a key. It changes only between records.
+	Tracer   Tracer
+	diverted bool // between the two calls of Diverts for one record
+}
+
+// Diverts reports whether a node must pass its record to the Tracer first, and then call its own entry again. That
+// second call of Diverts returns false. Without a Tracer, this costs one comparison.
+func (a *At) Diverts() bool {
+	if a.Tracer == nil {
+		return false
+	}
+	a.diverted = !a.diverted
+	return a.diverted
 }
 
 // Enter records that a node starts processing a record.

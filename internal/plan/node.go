@@ -3,6 +3,7 @@
 package plan
 
 import (
+	"reflect"
 	"time"
 
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
@@ -75,6 +76,11 @@ type Node struct {
 	Recoded bool
 	// Keys and Values are the encodings of a source's or sink's records, for display. They are invalid if not known.
 	Keys, Values serdecore.Text
+	// KeyType is the type of the keys that a source or an operator emits; nil if it is not known.
+	KeyType reflect.Type
+	// About is set if a node emits the messages of a foreign-key join. For the key and the value of a message, it
+	// returns the key that a trace shows, and another key that the message concerns, or nil. All four are pointers.
+	About func(key, value any) (shown, other any)
 	// KeySchema and ValueSchema link the serdes of a source or a sink to their registry. Nil: they have none.
 	KeySchema, ValueSchema schemabinding.Link
 	// Strewn is true if an operator keeps rows under keys that have changed since the records were last partitioned.

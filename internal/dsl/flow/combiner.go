@@ -69,6 +69,9 @@ func combining(s *sink) Entry {
 }
 
 func (c *combiner) take(r Record) error {
+	if c.sink.here.Diverts() {
+		return c.sink.here.Trace(r, c.take)
+	}
 	c.sink.here.Enter()
 	key, err := c.sink.keys.Encode(r.Key)
 	if err != nil || key == nil || len(key) > maxCombinedKey || !c.isTimely(r.Timestamp) || c.last != nil && areLarge(r.Headers) {
@@ -90,6 +93,7 @@ func (c *combiner) take(r Record) error {
 	default:
 		c.task.Mark(0)
 	}
+	c.sink.here.Explain(plan.Deferred, "added to a partial aggregate, which is written at the next commit or when a window closes")
 	return nil
 }
 

@@ -7,15 +7,18 @@ import (
 	"github.com/millrace/millrace/internal/statestore"
 )
 
-// entryOf returns the entry of a child node, for records of the given types. If the child is a [plan.Delayed], the
-// entry copies each record and holds it on a delayedEdge.
-func entryOf(out any, types Types) Entry {
+// entryOf returns the entry of a child of the node here, for records of the given types. If the child is a
+// [plan.Delayed], the entry copies each record and holds it on a delayedEdge.
+func entryOf(here Place, out any, types Types) (self Entry) {
 	d, ok := out.(plan.Delayed)
 	if !ok {
 		return out.(Entry)
 	}
 	edge := &delayedEdge{next: d.Entry.(Entry), types: types}
 	return func(r Record) error {
+		if here.Diverts() {
+			return here.TraceSend(r, self)
+		}
 		h := edge.pool.Get()
 		if h.edge == nil {
 			*h = delayedRecord{edge: edge, key: types.Key.New(), value: types.Value.New(), old: types.Value.New()}

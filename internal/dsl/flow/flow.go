@@ -54,21 +54,22 @@ type Stream struct {
 
 // Fan combines the entries of n's children into one. Records reach the children in the order of their definition. If a
 // child fails and its error policy continues, the later children still receive the record.
-func Fan(env plan.Env, n *plan.Node, types Types, outs []any) Entry {
-	switch len(outs) {
-	case 0:
-		return func(Record) error { return nil }
-	case 1:
-		return entryOf(outs[0], types)
+func Fan(env plan.Env, n *plan.Node, types Types, outs []any) (self Entry) {
+	here := PlaceOf(env, n)
+	if len(outs) == 1 {
+		return entryOf(here, outs[0], types)
 	}
 	next := make([]Entry, len(outs))
 	for i, o := range outs {
-		next[i] = entryOf(o, types)
+		next[i] = entryOf(here, o, types)
 		if i < len(outs)-1 {
 			next[i] = Guard(env, n, next[i])
 		}
 	}
 	return func(r Record) error {
+		if here.Diverts() {
+			return here.TraceSend(r, self)
+		}
 		for _, f := range next {
 			if err := f(r); err != nil {
 				return err
@@ -102,23 +103,27 @@ type Build = func(env plan.Env, n *plan.Node, next Entry) Entry
 // returns an error, processing stops. A panic unwinds the stack to the nearest Guard or Fan upstream, so an operator
 // that has work left after calling next must wrap next in [Guard].
 func (s Stream) Then(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
-	return s.ThenDirect(op, name, out, func(env plan.Env, n *plan.Node, next Entry) Entry {
+	return s.ThenDirect(op, name, out, func(env plan.Env, n *plan.Node, next Entry) (self Entry) {
 		here, entry := PlaceOf(env, n), build(env, n, next)
 		return func(r Record) error {
+			if here.Diverts() {
+				return here.Trace(r, self)
+			}
 			here.Enter()
 			return entry(r)
 		}
 	}, stores...)
 }
 
-// ThenDirect is Then for an operator that calls [Place.Enter] itself for each record. That saves one call per record.
+// ThenDirect is Then for an operator that calls [Place.Diverts] and [Place.Enter] itself for each record. That saves
+// one call per record.
 func (s Stream) ThenDirect(op, name string, out Types, build Build, stores ...*plan.Store) Stream {
 	return s.TryThenDirect(op, name, out, func(env plan.Env, n *plan.Node, next Entry) (Entry, error) { return build(env, n, next), nil }, stores...)
 }
 
 // TryThenDirect is ThenDirect for an operator whose construction may fail.
 func (s Stream) TryThenDirect(op, name string, out Types, build func(env plan.Env, n *plan.Node, next Entry) (Entry, error), stores ...*plan.Store) Stream {
-	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores, Rekeyed: s.Rekeyed, Detour: s.Detour}
+	n := &plan.Node{Kind: plan.Operator, Op: op, Name: name, Site: plan.Site(), Stores: stores, Rekeyed: s.Rekeyed, Detour: s.Detour, KeyType: out.Key.Reflect()}
 	n.Make = func(env plan.Env, outs []any) (any, error) { return build(env, n, Fan(env, n, out, outs)) }
 	return Stream{T: s.T, Node: plan.GraphOf(s.T).Add(n, s.Node), Types: out, Rekeyed: s.Rekeyed}
 }
@@ -134,7 +139,7 @@ func (s Stream) ThenWithLate(op, name, aside string, types Types, use func(Strea
 	n := out.Node
 	side := Stream{T: s.T, Node: n}.Then(aside, "", s.Types, PassOn)
 	n.Make = func(env plan.Env, outs []any) (any, error) { // outs[0] is the output for late records
-		late := Guard(env, n, entryOf(outs[0], s.Types))
+		late := Guard(env, n, entryOf(PlaceOf(env, n), outs[0], s.Types))
 		return build(env, n, Fan(env, n, types, outs[1:]), func(r Record) error {
 			env.Aside(n)
 			return late(r)
@@ -155,12 +160,13 @@ func (s Stream) Like(from Stream) Stream {
 
 // A Place marks a node as the one that is running, so that a failure is attributed to it. See [plan.Env.At].
 type Place struct {
-	at *plan.At
-	id int32
+	at   *plan.At
+	id   int32
+	node *plan.Node
 }
 
 // PlaceOf returns the Place of n.
-func PlaceOf(env plan.Env, n *plan.Node) Place { return Place{env.At(), int32(n.ID)} }
+func PlaceOf(env plan.Env, n *plan.Node) Place { return Place{env.At(), int32(n.ID), n} }
 
 // Enter marks the node as running with a new record.
 func (p Place) Enter() { p.at.Enter(p.id) }

@@ -30,15 +30,20 @@ func Merge(ends ...Stream) Stream {
 func (s *Stream) Split(n int, choose func(Record) int) []*Stream {
 	node := &plan.Node{Kind: plan.Operator, Op: "split", Site: plan.Site(), Use: plan.Use{Forgets: true, BorrowsHeaders: true}}
 	node.Make = func(env plan.Env, outs []any) (any, error) {
-		at, id := env.At(), int32(node.ID)
+		here := PlaceOf(env, node)
 		next := make([]Entry, len(outs)) // its only children are the n branches
 		for i, o := range outs {
-			next[i] = entryOf(o, s.Types)
+			next[i] = entryOf(here, o, s.Types)
 		}
-		return func(r Record) error {
-			at.Enter(id)
+		var self Entry
+		self = func(r Record) error {
+			if here.Diverts() {
+				return here.Trace(r, self)
+			}
+			here.Enter()
 			return next[choose(r)](r)
-		}, nil
+		}
+		return self, nil
 	}
 	split := *s
 	split.Node = plan.GraphOf(s.T).Add(node, s.Node)

@@ -138,6 +138,9 @@ func newSink(env plan.Env, n *plan.Node, keys, values serdecore.Untyped, out pla
 }
 
 func (s *sink) write(r Record) error {
+	if s.here.Diverts() {
+		return s.here.Trace(r, s.write)
+	}
 	s.here.Enter()
 	key, err := s.keys.Encode(r.Key)
 	if err != nil {

@@ -17,6 +17,9 @@ import (
 // A Wanted reports whether a source should decode the value of a record and forward the record.
 type Wanted = func(key any, headers processor.Headers) bool
 
+// notWanted explains in a trace why a source has skipped a record.
+const notWanted = "the source's filter has rejected its key or headers"
+
 // A Reading configures a source.
 type Reading struct {
 	Topic        string
@@ -47,6 +50,7 @@ func Source(t *processor.Topology, in Reading) Stream {
 	n := &plan.Node{
 		Kind: plan.Source, Op: "source", Site: plan.Site(), Topic: in.Topic, Internal: in.Internal,
 		KeySuffix: keys.Suffix, ZeroKey: zeroKey(keys, in.Internal), OwnKey: ownKey(keys), Keys: textOf(keys), Values: textOf(values),
+		KeyType: keys.Type.Reflect(),
 	}
 	describeKeys(n, keys.Type.Reflect())
 	in.Time.describe(n, in.Wanted != nil)
@@ -56,7 +60,7 @@ func Source(t *processor.Topology, in Reading) Stream {
 	keeps.Store(!keysOK || !valuesOK)
 	n.Input = func(env plan.Env, outs []any) (plan.Input, error) {
 		s := &source{
-			env: env, node: n, keys: keys, values: values, time: in.Time, wanted: in.Wanted, rows: in.Rows,
+			env: env, node: n, here: PlaceOf(env, n), keys: keys, values: values, time: in.Time, wanted: in.Wanted, rows: in.Rows,
 			hasNullKey: keys.Nullable(), hasNullValue: in.Rows || values.Nullable(),
 			next:  withoutSchemaHeaders(n, Fan(env, n, in.Types, outs)),
 			keeps: keeps, keyPointers: keyPointers, valuePointers: valuePointers,
@@ -85,6 +89,7 @@ func Source(t *processor.Topology, in Reading) Stream {
 type source struct {
 	env    plan.Env
 	node   *plan.Node
+	here   Place
 	keys   serdecore.Untyped
 	values serdecore.Untyped
 	time   Timing
@@ -182,6 +187,7 @@ func (s *source) decode(r *plan.Raw, before plan.PartitionTime) (_ int64, err er
 
 func (s *source) run() error {
 	if s.unwanted {
+		s.here.Explain(plan.Dropped, notWanted)
 		return nil
 	}
 	if s.null != "" {
@@ -216,6 +222,7 @@ func (s *source) take(r *plan.Raw, partitionTime, streamTime *int64) (_ bool, er
 	}
 	if s.wanted != nil && !s.wanted(to.key, r.Headers) {
 		*partitionTime, *streamTime = max(*partitionTime, r.Timestamp), max(*streamTime, r.Timestamp)
+		s.here.Explain(plan.Dropped, notWanted)
 		return true, nil
 	}
 	value := to.value

@@ -21,6 +21,9 @@ type Change[V any] struct {
 	Old, New opt.V[V]
 }
 
+// TracedValue implements [plan.Wrapper].
+func (c *Change[V]) TracedValue() any { return shownChange{Pointer(&c.Old), Pointer(&c.New)} }
+
 // Typed returns a copy of r with its types.
 func Typed[K, V any](r Record) processor.Record[K, V] {
 	return processor.Record[K, V]{Key: *r.Key.(*K), Value: *r.Value.(*V), Timestamp: r.Timestamp, Headers: r.Headers}
@@ -42,12 +45,17 @@ func Pointer[V any](row *opt.V[V]) any {
 	return &row.Value
 }
 
-// Take returns the entry of an operator that takes typed records.
-func Take[K, V any](entry Next[K, V]) Entry {
-	return func(r Record) error { return entry(Typed[K, V](r)) }
+// Take returns the entry of an operator from [Stream.ThenDirect] that takes typed records.
+func Take[K, V any](here Place, entry Next[K, V]) (self Entry) {
+	return func(r Record) error {
+		if here.Diverts() {
+			return here.Trace(r, self)
+		}
+		return entry(Typed[K, V](r))
+	}
 }
 
-// TakeChanges is Take for the changes of a table.
+// TakeChanges returns the entry of an operator from [Stream.Then] that takes the typed changes of a table.
 func TakeChanges[K, V any](entry Next[K, Change[V]]) Entry {
 	return func(r Record) error {
 		return entry(processor.Record[K, Change[V]]{Key: *r.Key.(*K), Value: Change[V]{Row[V](r.Old), Row[V](r.Value)}, Timestamp: r.Timestamp, Headers: r.Headers})
@@ -80,9 +88,12 @@ func SendChanges[K, V any](next Entry) Next[K, Change[V]] {
 
 // Then is [Stream.Then] for an operator with typed records.
 func Then[K, V, K2, V2 any](s Stream, op, name string, build func(env plan.Env, n *plan.Node, next Next[K2, V2]) Next[K, V], stores ...*plan.Store) Stream {
-	return s.ThenDirect(op, name, TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next Entry) Entry {
+	return s.ThenDirect(op, name, TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next Entry) (self Entry) {
 		here, entry := PlaceOf(env, n), build(env, n, Send[K2, V2](next))
 		return func(r Record) error {
+			if here.Diverts() {
+				return here.Trace(r, self)
+			}
 			here.Enter()
 			return entry(Typed[K, V](r))
 		}

@@ -108,6 +108,9 @@ func (s *operator) process(r flow.Record) error {
 	s.here.Enter()
 	if key, err := s.keys.Append(s.buf[:0], r.Key); err == nil { // a key that cannot be encoded has no waiting records
 		if s.buf = key; s.queue.last[string(key)] != nil {
+			if s.here.Tracing() {
+				s.here.Waits(r, "it waits behind an earlier record of its key, which is retried later")
+			}
 			return s.queue.queueBehind()
 		}
 	}

@@ -107,13 +107,22 @@ func (q *queue) Failed(n *plan.Node, stage plan.Stage, try int, cause error) (ag
 	}
 	switch r := q.trying; {
 	case r == nil:
+		q.traceRetry(cause)
 		return false, q.add(cause)
 	case r.tries < int64(len(q.policy.Waits)):
+		q.traceRetry(cause)
 		q.postpone(r, cause)
 		q.postponed = true
 		return false, nil
 	}
 	return false, q.giveUp(cause)
+}
+
+// traceRetry reports to a trace that the current record has failed.
+func (q *queue) traceRetry(cause error) {
+	if t := q.At().Tracer; t != nil {
+		t.Explain(q.node, plan.Note{Outcome: plan.Failed, Text: cause.Error() + "; the record is retried later"})
+	}
 }
 
 // postpone records a failed attempt in r, and sets the time of the next one.

@@ -102,6 +102,9 @@ func (a *aggregation) result(r *flow.Record, old any, lent bool) (_ any, err err
 }
 
 func (a *aggregation) process(r flow.Record) error {
+	if a.here.Diverts() {
+		return a.here.Trace(r, a.process)
+	}
 	if a.here.Enter(); a.drops(&r) {
 		return nil
 	}

@@ -49,7 +49,7 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 		Prefetchers: countPrefetchers,
 	})
 	need, nullValue := &oldValueNeed{}, flow.NullTest(in.Nulls())
-	out := in.ThenDirect(op, name, flow.TypesOf[window.CountKey[K], A](), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+	out := in.ThenDirect(op, name, flow.TypesOf[window.CountKey[K], A](), func(env plan.Env, n *plan.Node, next flow.Entry) (self flow.Entry) {
 		c := &countAggregation[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, nullValue: nullValue,
 			size: spec.Size(), every: spec.Step(), unit: unit, orAfter: spec.OrAfterMs(), updater: typedUpdater[A]{untyped: updater.forTask(env, n, emitsEachUpdate(o.Emit, n, 0) && updater.exposes(n, need))}, emit: o.Emit,
@@ -75,7 +75,12 @@ func AggregateCount[K, A any](in flow.Stream, op, name string, spec windowspec.C
 			c.clock.Due, c.chunks = c.timers.Next(), c.clock.Portions(c.timers.Crowded)
 			env.InPortions(n, &c.chunks)
 		}
-		return func(r flow.Record) error { return c.process(&r) }
+		return func(r flow.Record) error {
+			if c.here.Diverts() {
+				return c.here.Trace(r, self)
+			}
+			return c.process(&r)
+		}
 	}, def)
 	out.Keys, out.Node.Use = serdeconv.Erase(window.CountKeys(keys)), updater.use(untypedKeys, o.Emit)
 	out.Node.Untimely = o.Emit == window.OnCommit

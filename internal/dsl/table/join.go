@@ -99,12 +99,15 @@ func joinSide(t *Table, op string, alone, oldUnreliable bool, other func(plan.En
 	if alone {
 		t.old.requireOfDeletions()
 	}
-	return t.changes.Then(op, "", t.changes.With(value), func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
-		rows, old, now := other(env), value.New(), value.New()
+	return t.changes.Then(op, "", t.changes.With(value), func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
+		here, rows, old, now := flow.PlaceOf(env, n), other(env), value.New(), value.New()
 		return func(r flow.Record) error {
 			match, at, err := rows(r.Key)
 			if err != nil {
 				return err
+			}
+			if match == nil {
+				here.Explain(plan.Unmatched, "the other table has no row for the key")
 			}
 			unmatched := alone && (r.Old != nil || r.Value != nil) || oldUnreliable && r.Value == nil
 			if match == nil && !unmatched {

@@ -40,10 +40,11 @@ func JoinForeign[K, V, K2, V2, R any](t *Table, name string, other *Table, keyOf
 
 	earlier := EarlierRowsOf(t, name)
 	subscribed := flow.InternalSource(top, subscriptionTopic, other.changes.With(subscriptionType), serdeconv.Erase(foreign.keys), subscriptionSerde)
-	responded := addResponders[V2](subscribed, other, name+"-subscriptions", subscribed.Keys, &plan.Foreign{Subscriptions: subscriptionTopic, Answers: responseTopic, Suffix: keys.Suffix}, left, earlier.Kept, rowLifetime(t))
+	responded := addResponders[V2](subscribed, other, name+"-subscriptions", subscribed.Keys, &plan.Foreign{Subscriptions: subscriptionTopic, Answers: responseTopic, Suffix: keys.Suffix}, left, earlier.Kept, rowLifetime(t), aboutResponses(keys))
 	responded.ReturnSink(responseTopic, serdeconv.Erase(rawBytes), responses, func(r flow.Record, _ int32) int32 { return r.Value.(*response[V2]).partition })
 	back := flow.InternalSource(top, responseTopic, responded.Types, serdeconv.Erase(rawBytes), responses)
 	back.Node.Returns = true
+	subscribed.Node.About, back.Node.About = aboutSubscriptions(keys), aboutResponses(keys)
 
 	stores, types := t.Stores(), t.changes.With(statestore.TypeOf[R]())
 	results := back.Then("join-foreign", name, types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
@@ -66,6 +67,7 @@ func JoinForeign[K, V, K2, V2, R any](t *Table, name string, other *Table, keyOf
 		s := &subscriptionSender[K, V, K2]{env: env, node: n, left: left, ordered: earlier.Kept(), keys: serdeconv.Restore[K](keys), foreign: foreign, next: flow.Send[K2, subscription](flow.Guard(env, n, next))}
 		return flow.TakeChanges(s.process)
 	})
+	subscriptions.Node.About = subscribed.Node.About
 	if left {
 		results = flow.Merge(results, unmatched(t, types, earlier, foreign, join))
 	} else {
@@ -175,7 +177,7 @@ func resubscribe[K, V, K2, V2 any](back flow.Stream, types flow.Types, earlier *
 			return send(processor.Record[K2, subscription]{Key: to, Value: subscription{subscribeAndRespond, env.Current().Partition, key}, Timestamp: a.Timestamp, Headers: a.Headers})
 		}
 	}, stores...)
-	out.Node.Shortcut = true
+	out.Node.Shortcut, out.Node.About = true, aboutSubscriptions(keys)
 	return out
 }
 

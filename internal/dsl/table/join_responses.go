@@ -17,17 +17,17 @@ import (
 // the table's rows. The other sends each change of the table to the subscribers of its key.
 //
 // The flag left marks a left join. The function ordered reports whether the join keeps earlier versions of the left
-// rows. The argument life is the [rowLifetime] of the left table.
-func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, keys serdecore.Untyped, join *plan.Foreign, left bool, ordered func() bool, life int64) flow.Stream {
+// rows. The argument life is the [rowLifetime] of the left table, and about is the [plan.Node.About] of responses.
+func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, keys serdecore.Untyped, join *plan.Foreign, left bool, ordered func() bool, life int64, about func(key, value any) (shown, other any)) flow.Stream {
 	def := addSubscribers(subscribed.T, store, plan.Rows{Format: plan.SubscriptionRows, Suffix: keys.Suffix, Foreign: join})
 	stores, types := other.Stores(), flow.TypesOf[[]byte, response[V2]]()
 	right := delayedOf(other)
 	if other.emitsLate {
 		other.old.requireAll()
 	}
-	responses := subscribed.Then("answer", "", types, func(env plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+	responses := subscribed.Then("answer", "", types, func(env plan.Env, n *plan.Node, next flow.Entry) flow.Entry {
 		store, rows, send := env.Store(store).(*subscribers), right.rows(env), flow.Send[[]byte, response[V2]](next)
-		sweep := newSubscriptionSweep(store, life)
+		here, sweep := flow.PlaceOf(env, n), newSubscriptionSweep(store, life)
 		var place []byte
 		return func(r flow.Record) (err error) {
 			s := r.Value.(*subscription)
@@ -50,6 +50,9 @@ func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, k
 			var at int64
 			if subscribes || !left { // in a left join, a withdrawal may have a null key, which cannot be looked up
 				row, at, err = rows(r.Key)
+			}
+			if row == nil && subscribes && err == nil {
+				here.Explain(plan.Unmatched, "the other table has no row for this foreign key; a result follows when it gets one")
 			}
 			confirms := row == nil && s.instruction == subscribe
 			if err != nil || confirms && !ordered() {
@@ -78,6 +81,7 @@ func addResponders[V2 any](subscribed flow.Stream, other *Table, store string, k
 			})
 		}
 	}, def)
+	responses.Node.About, changes.Node.About = about, about
 	responses.Node.LooksUp = other.changes.Node
 	right.feed(changes.Node, responses.Node)
 	return flow.Merge(responses, changes)

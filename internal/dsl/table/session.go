@@ -45,7 +45,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 		},
 	})
 	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
-	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.SessionKey[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.SessionKey[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) (self flow.Entry) {
 		s := &sessionAggregation[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, gap: spec.GapMs(), grace: spec.GraceMs(), init: init, merge: merge, emit: o.Emit,
 			store: statestore.Typed[*statestore.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, updater.sharing(next))), late: late,
@@ -63,7 +63,12 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 		if o.Emit == window.OnCommit {
 			env.AtCommit(n, func() error { return s.emitDirty(need) })
 		}
-		return func(r flow.Record) error { return s.process(&r) }
+		return func(r flow.Record) error {
+			if s.here.Diverts() {
+				return s.here.Trace(r, self)
+			}
+			return s.process(&r)
+		}
 	}, def)
 	out.Keys = serdeconv.Erase(window.SessionKeys(keys))
 	if late == nil {
@@ -158,10 +163,13 @@ func (s *sessionAggregation[K, A]) atTime(now int64) error {
 
 // take adds r to its session, which is the argument now. If that session has closed, r is late.
 func (s *sessionAggregation[K, A]) take(r *flow.Record, now session, old opt.V[A], open int64) error {
-	switch {
-	case now.end >= open:
+	if now.end >= open {
 		return s.replace(r, now, old)
-	case s.late != nil:
+	}
+	if s.here.Tracing() {
+		explainLate(s.here, "its session has closed", s.late != nil, plan.Missed{Start: now.start, End: now.end, ClosesAt: now.end + s.gap + s.grace + 1, Watermark: *s.observed})
+	}
+	if s.late != nil {
 		return s.late(*r)
 	}
 	s.env.DropLate(s.node, open-now.end)

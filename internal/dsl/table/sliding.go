@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
@@ -55,6 +56,7 @@ func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
 	}
 	closed := s.observe(s.watermark.With(r.Timestamp))
 	if s.open = closed - s.size; r.Timestamp < s.open {
+		s.traceLate(r.Timestamp, true)
 		if s.late != nil {
 			return s.late(*r)
 		}
@@ -74,7 +76,17 @@ func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
 // countIfLate counts r once, however many windows it misses.
 func (s *slidingAggregation[K, A]) countIfLate(r *flow.Record) {
 	if by := s.open - max(r.Timestamp-s.size, 0); by > 0 {
+		if r.Timestamp >= s.open {
+			s.traceLate(s.open-1, false)
+		}
 		s.env.DropLate(s.node, by)
+	}
+}
+
+// traceLate reports to a trace the start of the last window that a record has missed.
+func (s *slidingAggregation[K, A]) traceLate(start int64, all bool) {
+	if s.here.Tracing() {
+		explainLate(s.here, windowsMissed(false, all), s.late != nil, plan.Missed{Start: start, End: start + s.size, ClosesAt: start + s.size + s.grace + 1, Watermark: *s.observed})
 	}
 }
 

@@ -81,7 +81,7 @@ type timeWindows[K, A any] struct {
 }
 
 // build returns the entry of the aggregation in one task.
-func (w *timeWindows[K, A]) build(env plan.Env, n *plan.Node, next, late flow.Entry) flow.Entry {
+func (w *timeWindows[K, A]) build(env plan.Env, n *plan.Node, next, late flow.Entry) (self flow.Entry) {
 	t := w.newAggregation(env, n, next, late)
 	if w.emit == window.OnClose {
 		t.emitOnClose(w.name)
@@ -92,9 +92,19 @@ func (w *timeWindows[K, A]) build(env plan.Env, n *plan.Node, next, late flow.En
 	if w.spec.IsSliding() {
 		s := &slidingAggregation[K, A]{timeAggregation: t, nullValue: flow.NullTest(w.in.Nulls())}
 		s.hidden = hiddenRows[K, A]{store: statestore.Typed[*statestore.WindowStore[K, []byte]](env.Store(n.Stores[1].Name)), results: w.results}
-		return func(r flow.Record) error { return s.process(&r) }
+		return func(r flow.Record) error {
+			if s.here.Diverts() {
+				return s.here.Trace(r, self)
+			}
+			return s.process(&r)
+		}
 	}
-	return func(r flow.Record) error { return t.process(&r) }
+	return func(r flow.Record) error {
+		if t.here.Diverts() {
+			return t.here.Trace(r, self)
+		}
+		return t.process(&r)
+	}
 }
 
 func (w *timeWindows[K, A]) newAggregation(env plan.Env, n *plan.Node, next, late flow.Entry) *timeAggregation[K, A] {
@@ -259,11 +269,15 @@ func (t *timeAggregation[K, A]) take(r *flow.Record, closed int64) error {
 		start, end := t.calendar.bounds(r.Timestamp)
 		first, last, length = start, start, end-start
 	}
-	if t.late != nil && last+length <= closed && !isPartial(r) {
-		return t.late(*r)
-	}
-	if first+length <= closed { // the record counts once, however many windows it misses
-		for range recordsIn(r) {
+	if first+length <= closed {
+		if t.here.Tracing() {
+			start := min(last, first+(closed-first-length)/t.advance*t.advance) // of the last window that has closed
+			explainLate(t.here, windowsMissed(first == last, start == last), t.late != nil && !isPartial(r), plan.Missed{Start: start, End: start + length, ClosesAt: start + length + t.grace, Watermark: *t.observed})
+		}
+		if t.late != nil && last+length <= closed && !isPartial(r) {
+			return t.late(*r)
+		}
+		for range recordsIn(r) { // the record counts once, however many windows it misses
 			t.env.DropLate(t.node, closed-first-length+1)
 		}
 		first += (closed-first-length)/t.advance*t.advance + t.advance

@@ -56,7 +56,7 @@ func (t *Table) tryOpen(ctx context.Context, path string) (err error) {
 	}
 	t.task, err = task.New(task.Config{
 		Sub: t.sub, Stores: t.stores, Out: deadLetterOutputs{t}, Now: time.Now().UnixMilli(), MaxIdle: -1,
-		Interceptors: t.env.Interceptors, Policies: t.env.Policies, Pause: t.env.Pause, Report: t.env.Report,
+		Interceptors: t.env.Interceptors, Policies: t.env.Policies, Pause: t.env.Pause, Report: t.env.Report, Follow: t.env.Follow,
 	})
 	return err
 }

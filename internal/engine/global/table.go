@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/task/keytrace"
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
@@ -35,6 +36,7 @@ type Env struct {
 	Stores       *taskstore.Env
 	Policies     plan.Policies
 	Interceptors []task.Interceptor
+	Follow       *keytrace.Hub
 	// Pause waits before a failed record is retried.
 	Pause func(ms int64) error
 	// Report is called for each failed record that a policy has skipped.

@@ -188,6 +188,7 @@ func (t *Task) Unfinished() bool { return t.chunks.pending }
 // Continue runs the next chunk of an unfinished task. now is the wall-clock time.
 func (t *Task) Continue(now int64) error {
 	t.wall.set(now)
+	t.updateTracer()
 	return t.chunks.runNext()
 }
 

@@ -19,6 +19,7 @@ func (t *Task) BeginSeal() error {
 		return nil
 	}
 	t.sealing = true
+	t.updateTracer()
 	t.scope.leaveRecord()
 	if t.queues != nil {
 		t.queues.quota.begin()

@@ -5,6 +5,7 @@ package task
 import (
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/task/keytrace"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 )
@@ -47,6 +48,8 @@ type Config struct {
 	Times *StepTimes
 	// Trace is called for each record. Nil: no tracing.
 	Trace Trace
+	// Follow holds the keys that somebody follows through the topology. Nil: nobody can.
+	Follow *keytrace.Hub
 	// Interceptors may change the records that are read and written.
 	Interceptors []Interceptor
 	// Retrying holds the callbacks for operators that retry later.

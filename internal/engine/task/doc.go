@@ -68,4 +68,5 @@
 //	combiningSink   combining.go        a sink that aggregates records before their repartition topic
 //	errorPolicy     policy.go           failures: retries, skips and dead letters
 //	DropCounts      drops.go            counts of dropped records
+//	keytrace.Tracer follow.go           the way of the records whose key somebody follows
 package task

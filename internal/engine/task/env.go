@@ -3,6 +3,8 @@
 package task
 
 import (
+	"fmt"
+
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 )
@@ -50,13 +52,24 @@ func (e env) Tombstones(source, target *plan.Node) any {
 
 func (e env) Current() *plan.Current { return &e.t.scope.current }
 
-func (e env) Drop(n *plan.Node, reason string) { e.t.drops.add(n, reason, 1) }
+func (e env) Drop(n *plan.Node, reason string) { e.DropMany(n, reason, 1) }
 
-func (e env) DropMany(n *plan.Node, reason string, count int) { e.t.drops.add(n, reason, int64(count)) }
+func (e env) DropMany(n *plan.Node, reason string, count int) {
+	e.t.drops.add(n, reason, int64(count))
+	e.t.scope.explain(n, plan.Dropped, reason)
+}
 
-func (e env) DropLate(n *plan.Node, by int64) { e.t.drops.add(n, Late, 1).lateness.add(by) }
+func (e env) DropLate(n *plan.Node, by int64) {
+	e.t.drops.add(n, Late, 1).lateness.add(by)
+	if e.t.follow != nil {
+		e.t.follow.Late(n, fmt.Sprintf("it is %v too late, and is dropped", plan.Ms(by)))
+	}
+}
 
 func (e env) Aside(n *plan.Node) {
+	if e.t.follow != nil {
+		e.t.follow.Late(n, "it goes to the stream of late records")
+	}
 	e.t.drops.lateRouted[n]++
 	e.t.drops.lateRoutedTotal++
 }

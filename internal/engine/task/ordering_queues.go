@@ -6,6 +6,7 @@ import (
 	"container/list"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/task/keytrace"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -105,6 +106,7 @@ type entry struct {
 	partitionTime int64
 	span          *span
 	weight        int64 // see stopwatch; 0: the record is not timed
+	followed      []keytrace.Cause
 
 	call  plan.Call // nil: there is none, or it has ended
 	err   error     // of the call
@@ -135,6 +137,9 @@ func (l *orderingQueues) newEntry(n *plan.Node, to int, h plan.Held) *entry {
 	}
 	if e.span != nil {
 		e.span.open++
+	}
+	if tracer := l.scope.tracer(); tracer != nil {
+		e.followed = tracer.Causes()
 	}
 	return e
 }
@@ -192,6 +197,10 @@ func (l *orderingQueues) deliver(e *entry) (err error) {
 	if l.order.instant.Retimed {
 		l.order.retiming.note(l.order.instant.Stage)
 	}
+	tracer := l.scope.tracer()
+	if tracer != nil {
+		tracer.Resume(e.node, e.followed)
+	}
 	switch l.order.setInstant(*l.order.instant); {
 	case err != nil:
 	case e.held == nil:
@@ -200,6 +209,9 @@ func (l *orderingQueues) deliver(e *entry) (err error) {
 		_, err = l.policy.failed(e.node, plan.Processing, 0, e.err)
 	default:
 		err = l.caller.run(e.node, e.held.Forward)
+	}
+	if tracer != nil {
+		tracer.Leave(true, nil)
 	}
 	if timed {
 		l.watch.stop()
@@ -280,6 +292,7 @@ func (t *Task) Collect(now int64) (moved bool, err error) {
 		return false, nil
 	}
 	t.wall.set(now)
+	t.updateTracer()
 	return t.queues.collect(0)
 }
 

@@ -43,10 +43,18 @@ func (d Drop) Failed() bool { return strings.HasPrefix(d.Reason, failedReason) }
 const maxBackoff = 30 * time.Second
 
 // failed applies the error policy to a failure of n. It reports whether to try the record again.
-func (ep *errorPolicy) failed(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, _ error) {
+func (ep *errorPolicy) failed(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, err error) {
 	if e, ok := errors.AsType[*RecordError](cause); ok {
 		return false, e // a policy has already been applied
 	}
+	if again, err = ep.apply(n, stage, try, cause); ep.scope.at.Tracer != nil {
+		ep.scope.explain(n, plan.Failed, fmt.Sprintf("%v; %s", cause, consequence(ep.of(n, stage), again, err)))
+	}
+	return again, err
+}
+
+// apply is failed for a failure that no policy has seen yet.
+func (ep *errorPolicy) apply(n *plan.Node, stage plan.Stage, try int, cause error) (again bool, _ error) {
 	if errors.Is(cause, schemabinding.ErrUnavailable) {
 		return false, ep.recordError(n, stage, cause) // the record itself may be valid
 	}
@@ -165,6 +173,9 @@ func (ep *errorPolicy) rejectedByBroker(n *plan.Node, r Rejected) (then func() e
 			}
 		}
 		ep.noteSkipped(n, p, e)
+		if tracer := ep.scope.tracer(); tracer != nil {
+			tracer.Rejected(n, &r.Record, fmt.Sprintf("the broker has rejected it: %v; %s", r.Err, consequence(p, false, nil)))
+		}
 		return nil
 	}, nil
 }

@@ -160,6 +160,7 @@ func (pu *punctuator) fire(clock *punctuations, x *punctuation, now int64) error
 // are due. ran reports whether any was due.
 func (t *Task) Punctuate(now int64) (ran bool, err error) {
 	t.wall.set(now)
+	t.updateTracer()
 	if t.NextWall() > t.wall.now {
 		return false, nil
 	}

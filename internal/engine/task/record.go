@@ -222,6 +222,7 @@ func (rp *recordPath) invalidTime(n *plan.Node, ts int64) error {
 	}
 	if n.SkipInvalid || n.Extracts {
 		rp.drops.add(n, "negative timestamp", 1)
+		rp.scope.explain(n, plan.Dropped, "negative timestamp")
 		return nil
 	}
 	_, err := rp.policy.failed(n, plan.Decoding, 0, plan.CheckTime(ts))

@@ -32,7 +32,10 @@ type replayer struct {
 // Replay processes a dead letter again. Only the operators on the path from the source to the failed operator, and the
 // operators downstream of the failed one, receive the record. Event time does not advance. If the record fails again,
 // the same error policies apply. The task must be neither [Task.Sealing] nor [Task.Unfinished].
-func (t *Task) Replay(l Letter) error { return t.replayer.replay(l) }
+func (t *Task) Replay(l Letter) error {
+	t.updateTracer()
+	return t.replayer.replay(l)
+}
 
 func (re *replayer) replay(l Letter) error {
 	n, err := re.graph.findOperator(l.Step)

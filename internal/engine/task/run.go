@@ -18,6 +18,7 @@ import (
 //   - The task is [Task.Unfinished].
 func (t *Task) Run(now int64, limit int) (n int, err error) {
 	t.wall.set(now)
+	t.updateTracer()
 	t.picker.heads = t.picker.heads[:0]
 	for _, in := range t.merge.ordered {
 		if t.held != 0 { // the owner will inspect the offered records again
@@ -76,6 +77,7 @@ func (t *Task) Process(topic string, batch []plan.Raw) error {
 	if err := t.Offer(topic, batch); err != nil {
 		return err
 	}
+	t.updateTracer()
 	in, err := t.inputs.byTopic[topic], errDue
 	for errors.Is(err, errDue) {
 		err = t.path.drain(in, len(in.buf))
@@ -89,6 +91,7 @@ func (t *Task) Process(topic string, batch []plan.Raw) error {
 // than ConfirmEvery between two confirmations does not count, because the broker may have been unreachable.
 func (t *Task) Confirm(now int64, topic string) (moved bool, err error) {
 	t.wall.set(now)
+	t.updateTracer()
 	if t.blocked() {
 		return false, nil
 	}

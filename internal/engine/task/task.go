@@ -4,6 +4,7 @@ package task
 
 import (
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/task/keytrace"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 )
@@ -57,6 +58,8 @@ type Task struct {
 	sinks     sinks
 	combining []*combiningSink
 	policy    errorPolicy
+
+	follow *keytrace.Tracer // nil while nobody follows a key: see follow.go
 
 	// Statistics. The lists do not change after New.
 	drops      DropCounts

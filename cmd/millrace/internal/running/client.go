@@ -26,7 +26,7 @@ import (
 // Commands returns the subcommands of "millrace app" that query a running application.
 func Commands(f *cli.Flags) []*cobra.Command {
 	c := New(f)
-	all := []*cobra.Command{newStatus(c), newTopology(c), newStores(c), newQuery(c), newSnapshot(c)}
+	all := []*cobra.Command{newStatus(c), newTopology(c), newStores(c), newQuery(c), newTrace(c), newSnapshot(c)}
 	for _, cmd := range all {
 		c.Add(cmd)
 	}

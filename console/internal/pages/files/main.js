@@ -14,11 +14,13 @@ import {Schemas} from './schemas.js'
 import {SQL} from './sql.js'
 import {Stores} from './stores.js'
 import {Topics} from './topics.js'
+import {Trace} from './trace.js'
 import {Transactions} from './transactions.js'
 
 const pages = [
   ['app', 'Application', Application, true],
   ['stores', 'Stores', Stores, true],
+  ['trace', 'Trace', Trace, true],
   ['charts', 'Last hour', Charts, true],
   ['letters', 'Dead letters', DeadLetters, true],
   ['sql', 'SQL', SQL],
