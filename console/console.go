@@ -62,11 +62,19 @@ func New(app *processor.App, options ...Option) (*Console, error) {
 		client, _ := own[0].(*schemaclient.Client) // the only implementation
 		c.cluster.UseRegistry(client)
 	}
-	history := application.NewHistory(app)
+	monitor, err := application.NewMonitor(app)
+	if err != nil {
+		c.cluster.Close()
+		return nil, err
+	}
+	history := application.NewHistory(monitor)
 	ctx, stop := context.WithCancel(context.Background())
 	c.stop = stop
-	c.running.Go(func() { history.Run(ctx) })
-	c.serveApplication(mux, app, history)
+	c.running.Go(func() {
+		defer monitor.Close()
+		history.Run(ctx)
+	})
+	c.serveApplication(mux, app, monitor, history)
 	mux.Handle("/peers/", query.Handler(app))
 	c.handler = c.requests.count(guard(instance.Of(app).Peers.Token, mux))
 	return c, nil
@@ -132,7 +140,7 @@ func (c *Console) serveCluster(mux *http.ServeMux, open func(...kgo.Opt) (*kgo.C
 	return nil
 }
 
-func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, history *application.History) {
+func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, monitor *application.Monitor, history *application.History) {
 	answer := func(what func(context.Context) any) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) { reply.JSON(w, what(r.Context())) }
 	}
@@ -145,9 +153,10 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, histo
 		mux.Handle("POST "+application.ReplayPath, application.Replay(app, c.cluster))
 	}
 	mux.HandleFunc("GET /api/letters", c.cluster.Letters)
-	mux.HandleFunc("GET "+application.HistoryPath, answer(func(context.Context) any { return history.Past() }))
-	mux.HandleFunc("GET /api/app", answer(func(ctx context.Context) any { return application.All(ctx, app) }))
+	mux.Handle("GET "+application.HistoryPath, history)
+	mux.HandleFunc("GET /api/app", answer(func(ctx context.Context) any { return monitor.Overview(ctx) }))
 	mux.HandleFunc("GET /api/history", answer(func(ctx context.Context) any { return history.All(ctx) }))
+	application.ServeWindows(mux, app)
 	mux.HandleFunc("GET /api/topology", answer(func(context.Context) any { return app.Describe() }))
 	mux.HandleFunc("GET "+application.TracePath, application.Trace(app, application.TracePath))
 	mux.HandleFunc("GET "+application.OwnTracePath, application.Trace(app, application.OwnTracePath))

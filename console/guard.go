@@ -40,12 +40,24 @@ type gate struct {
 	next                 http.Handler
 }
 
-const loginPath = "/login"
+const (
+	loginPath  = "/login"
+	logoutPath = "/logout"
+	// loginHeader tells the pages that the browser has logged in, so that they offer to log out. They cannot see the
+	// cookie.
+	loginHeader = "Millrace-Login"
+)
 
 func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c, err := r.Cookie(g.cookie)
 	switch {
-	case clientconfig.SameSecret(r.Header.Get("Authorization"), g.token), err == nil && clientconfig.SameSecret(c.Value, g.value):
+	case r.URL.Path == logoutPath && r.Method == http.MethodPost:
+		g.setCookie(w, r, "", -1)
+		w.WriteHeader(http.StatusNoContent)
+	case clientconfig.SameSecret(r.Header.Get("Authorization"), g.token):
+		g.next.ServeHTTP(w, r)
+	case err == nil && clientconfig.SameSecret(c.Value, g.value):
+		w.Header().Set(loginHeader, "cookie")
 		g.next.ServeHTTP(w, r)
 	case r.URL.Path == loginPath && r.Method == http.MethodPost:
 		r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
@@ -53,8 +65,8 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			pages.Login(w, r, http.StatusForbidden)
 			return
 		}
-		http.SetCookie(w, &http.Cookie{Name: g.cookie, Value: g.value, HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode})
-		redirect(w, "./") // the cookie sets no path, so it applies to this directory
+		g.setCookie(w, r, g.value, 0)
+		redirect(w, "./") // the browser keeps the fragment of the form's address, which names the page
 	case r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html"):
 		pages.Login(w, r, http.StatusUnauthorized)
 	case strings.HasPrefix(r.URL.Path, pages.Style): // the login page's styles
@@ -63,6 +75,12 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		reply.Fail(w, reply.NewProblem(http.StatusUnauthorized, "token", errors.New("the token is missing or wrong")))
 	}
+}
+
+// setCookie sets the cookie, or deletes it if maxAge is negative. It has no path, so it applies to the directory of the
+// request, which is the console's root.
+func (g *gate) setCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
+	http.SetCookie(w, &http.Cookie{Name: g.cookie, Value: value, MaxAge: maxAge, HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode})
 }
 
 // redirect sends a relative URL unchanged. [http.Redirect] would resolve it without the console's mount prefix.

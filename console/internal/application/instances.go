@@ -25,13 +25,6 @@ const (
 	HistoryPath = "/api/instance/history"
 )
 
-// An Overview holds the status of every reachable instance.
-type Overview struct {
-	Instances []Status `json:"instances"`
-	// Silent lists the instances that could not be queried, with the reasons.
-	Silent []Silent `json:"silent"`
-}
-
 // A Silent is an instance that does not respond.
 type Silent struct {
 	Instance string `json:"instance,omitzero"`
@@ -39,12 +32,12 @@ type Silent struct {
 	Error    string `json:"error"`
 }
 
-// peerTimeout bounds the wait for another instance.
+// peerTimeout bounds the wait for another instance, and for the brokers.
 const peerTimeout = 2 * time.Second
 
-// queryPeers sends a GET for path to all other instances in parallel. It returns their responses, and the instances
-// that failed to respond.
-func queryPeers[T any](ctx context.Context, app *processor.App, path string) (answers []T, silent []Silent) {
+// queryPeers sends a GET to all other instances in parallel, for the path that belongs to each one's address. It
+// returns their responses, and the instances that failed to respond.
+func queryPeers[T any](ctx context.Context, app *processor.App, path func(address string) string) (answers []T, silent []Silent) {
 	self := instance.Of(app)
 	ctx, stop := context.WithTimeout(ctx, peerTimeout)
 	defer stop()
@@ -52,14 +45,14 @@ func queryPeers[T any](ctx context.Context, app *processor.App, path string) (an
 	var asking sync.WaitGroup
 	silent = []Silent{}
 	for _, h := range app.Hosts() {
-		if h.QueryAddress == self.Address && self.Address != "" {
+		if h.QueryAddress == self.Address && (self.Address != "" || h.Instance != "" && h.Instance == self.Engine.Instance()) {
 			continue // this instance
 		}
 		asking.Go(func() {
 			var answer T
 			err := errors.New("it has no query address")
 			if h.QueryAddress != "" {
-				err = getJSON(ctx, self.Peers, h.QueryAddress+path, &answer)
+				err = getJSON(ctx, self.Peers, h.QueryAddress+path(h.QueryAddress), &answer)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -110,25 +103,4 @@ func getJSON(ctx context.Context, client peer.Client, where string, answer any) 
 		return fmt.Errorf("%s answers %s", where, resp.Status)
 	}
 	return json.UnmarshalRead(io.LimitReader(resp.Body, 64<<20), answer)
-}
-
-// All returns the status of all instances.
-func All(ctx context.Context, app *processor.App) Overview {
-	own := StatusOf(app)
-	others, silent := queryPeers[Status](ctx, app, StatusPath)
-	o := Overview{[]Status{own}, silent}
-	for _, other := range others {
-		// An instance on another machine may advertise a loopback address, where another application responds here.
-		if other.Application != own.Application {
-			o.Silent = append(o.Silent, Silent{Address: other.Address, Error: "another application serves that address"})
-			continue
-		}
-		if !slices.ContainsFunc(o.Instances, func(s Status) bool { return s.Address == other.Address }) {
-			o.Instances = append(o.Instances, other)
-		}
-	}
-	slices.SortFunc(o.Instances, func(a, b Status) int {
-		return cmp.Or(cmp.Compare(a.Address, b.Address), cmp.Compare(a.Instance, b.Instance))
-	})
-	return o
 }

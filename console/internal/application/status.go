@@ -67,6 +67,8 @@ type Task struct {
 	Records   int64   `json:"records"`
 	Lag       int64   `json:"lag"`
 	Inputs    []Input `json:"inputs"`
+	// LagUnknown means that Lag is only a lower bound. It is set in an [Overview].
+	LagUnknown bool `json:"lagUnknown,omitzero"`
 	// StreamTime is the highest timestamp of the task's records, or nil before the first record.
 	StreamTime *int64 `json:"streamTime,omitzero"`
 	// Restored is the number of changelog records read, out of ToRestore. RestoreLeft estimates the remaining seconds.
@@ -105,6 +107,7 @@ type Input struct {
 	Position  int64  `json:"position"`
 	Committed int64  `json:"committed"`
 	End       int64  `json:"end"`
+	Lag       int64  `json:"lag"`
 }
 
 // A Step is an operator, with its name in the topology.
@@ -115,6 +118,8 @@ type Step struct {
 	Seconds float64        `json:"seconds"` // excluding downstream operators
 	Dropped []DroppedCount `json:"dropped,omitzero"`
 	Waiting int64          `json:"waiting,omitzero"` // records that wait for a retry (the error policy RetryLater)
+	// Late is the number of late records that the operator has passed to its Late stream. They are not in Dropped.
+	Late int64 `json:"late,omitzero"`
 	// Watermark is the highest event time that the operator has reached in any task of the instance.
 	Watermark int64 `json:"watermark,omitzero"`
 }
@@ -148,18 +153,8 @@ func StatusOf(app *processor.App) Status {
 			s.Instance = h.Instance
 		}
 	}
-	dropped, waiting, watermarks := map[processor.Drop]int64{}, map[string]int64{}, map[string]int64{}
 	for _, t := range p.Tasks {
 		s.Tasks = append(s.Tasks, taskOf(t))
-		for step, n := range t.Retries {
-			waiting[step] += n.Waiting
-		}
-		for step, at := range t.Watermarks {
-			watermarks[step] = max(watermarks[step], at)
-		}
-		for d, n := range t.Dropped {
-			dropped[d] += n
-		}
 	}
 	for _, c := range p.Standbys {
 		s.Standbys = append(s.Standbys, Standby{c.ID.Sub, c.ID.Partition, c.WarmUp, c.Lag()})
@@ -171,7 +166,7 @@ func StatusOf(app *processor.App) Status {
 		}
 		s.Watermarks = append(s.Watermarks, mark)
 	}
-	s.Steps = stepsOf(engine, dropped, waiting, watermarks)
+	s.Steps = stepsOf(engine, p.Tasks)
 	return s
 }
 
@@ -193,19 +188,35 @@ func taskOf(t processor.TaskProgress) Task {
 func inputsOf(all []processor.InputProgress) []Input {
 	inputs := make([]Input, 0, len(all))
 	for _, in := range all {
-		inputs = append(inputs, Input{in.Topic, in.Partition, in.Position, in.Committed, in.End})
+		inputs = append(inputs, Input{in.Topic, in.Partition, in.Position, in.Committed, in.End, in.Lag()})
 	}
 	return inputs
 }
 
 // stepsOf returns all operators. Drops are counted by source location, and reported for the first operator there.
-func stepsOf(engine *engine.App, dropped map[processor.Drop]int64, waiting, watermarks map[string]int64) []Step {
+func stepsOf(engine *engine.App, tasks []processor.TaskProgress) []Step {
+	dropped, waiting, late, watermarks := map[processor.Drop]int64{}, map[string]int64{}, map[string]int64{}, map[string]int64{}
+	for _, t := range tasks {
+		for step, n := range t.Retries {
+			waiting[step] += n.Waiting
+		}
+		for step, n := range t.LateTaken {
+			late[step] += n
+		}
+		for step, at := range t.Watermarks {
+			watermarks[step] = max(watermarks[step], at)
+		}
+		for d, n := range t.Dropped {
+			dropped[d] += n
+		}
+	}
 	steps := []Step{}
 	for _, sub := range slices.Concat(engine.Plan().Subs, engine.Plan().Globals) {
 		for _, n := range sub.Nodes {
 			t := engine.StepTime(n)
-			s := Step{Name: n.Label(), Place: t.Step, Records: t.Records, Seconds: t.Time.Seconds(), Waiting: waiting[t.Step], Watermark: watermarks[t.Step]}
+			s := Step{Name: n.Label(), Place: t.Step, Records: t.Records, Seconds: t.Time.Seconds(), Waiting: waiting[t.Step], Late: late[t.Step], Watermark: watermarks[t.Step]}
 			delete(waiting, t.Step)
+			delete(late, t.Step)
 			for d, count := range dropped {
 				if d.Node == t.Step {
 					s.Dropped = append(s.Dropped, DroppedCount{d.Reason, d.Failed(), count})

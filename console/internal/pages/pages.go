@@ -55,14 +55,16 @@ func Handler() http.Handler {
 
 // Login serves the page that asks for the token.
 func Login(w http.ResponseWriter, r *http.Request, status int) {
-	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+	login := read("login.html")
+	w.Header().Set("Content-Security-Policy", "default-src 'none'; script-src 'sha256-"+hashOf(login, "<script>", "</script>")+"'; "+
+		"style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	wrong := ""
 	if status == http.StatusForbidden {
 		wrong = "Wrong token."
 	}
 	// The login page may be served at any path, so its links need the relative path to the console's root.
 	root := "./" + strings.Repeat("../", max(strings.Count(r.URL.EscapedPath(), "/")-1, 0))
-	page(w, status, []byte(strings.NewReplacer("{{wrong}}", wrong, "{{root}}", root).Replace(string(read("login.html")))))
+	page(w, status, []byte(strings.NewReplacer("{{wrong}}", wrong, "{{root}}", root).Replace(string(login))))
 }
 
 func page(w http.ResponseWriter, status int, text []byte) {

@@ -48,6 +48,7 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 			answered(t, doc, s.ConsoleURL(), path, asked[path], name, content.Schema.Value, http.StatusOK)
 		}
 	}
+	answered(t, doc, s.ConsoleURL(), "/api/stores/by-minute/windows", "key=ann", "application/json", doc.Components.Schemas["Windows"].Value, http.StatusOK)
 	problem := doc.Components.Schemas["Problem"].Value
 	for path, query := range asked {
 		path, kind, _ := strings.Cut(path, "#")

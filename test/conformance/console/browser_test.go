@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -98,6 +99,23 @@ func (b *browser) check() {
 		b.t.Errorf("error in the browser: %s", e)
 	}
 	b.errors = nil
+}
+
+// forgiveRequests forgets the errors of requests that the test has made fail.
+func (b *browser) forgiveRequests() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.errors = slices.DeleteFunc(b.errors, func(e string) bool { return strings.HasPrefix(e, "Failed to load resource") })
+}
+
+// within lends the browser to a subtest, until the returned function checks for errors.
+func (b *browser) within(t testing.TB) (end func()) {
+	outer := b.t
+	b.t = t
+	return func() {
+		b.check()
+		b.t = outer
+	}
 }
 
 // await waits until an expression is true.

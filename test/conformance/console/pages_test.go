@@ -118,7 +118,7 @@ func TestATaskThatSendsPortionsIsMarked(t *testing.T) {
 	b.show(s.ConsoleURL(), `document.querySelector("[aria-label=Tasks]")?.innerText.includes("sending due rows")`, 1280, "portions")
 }
 
-// With a token a browser is asked for it, once.
+// With a token a browser is asked for it, once, and then shows the page of its link.
 func TestALogInLetsABrowserIn(t *testing.T) {
 	s := openShop(t, "s3cret")
 	if status, _, text := fetch(t, s.ConsoleURL()+"api/app"); status != 401 {
@@ -128,15 +128,20 @@ func TestALogInLetsABrowserIn(t *testing.T) {
 	give := func(token string) {
 		b.run(chromedp.SendKeys("#token", token+"\r"))
 	}
-	b.open(s.ConsoleURL())
+	b.open(s.ConsoleURL() + "#/stores/by-item?key=tea")
 	give("guess")
 	b.run(chromedp.WaitVisible("p.bad"))
 	give("s3cret")
-	b.run(chromedp.WaitVisible(".graph g.step"))
+	b.run(chromedp.WaitVisible("tbody"))
+	b.await(columnOf("Key") + ` == "tea"`)
 	b.errors = nil // of the answers that have refused
 	b.open(s.ConsoleURL() + "#/stores")
 	b.await(`document.querySelectorAll("tbody tr").length > 1`)
 	b.check()
+	b.clickButton("Log out")
+	b.run(chromedp.WaitVisible("#token"))
+	b.open(s.ConsoleURL())
+	b.run(chromedp.WaitVisible("#token"))
 }
 
 // A graph of 200 steps is drawn, and its steps are reached by keyboard.

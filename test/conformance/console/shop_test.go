@@ -129,6 +129,13 @@ func (s *shop) close() {
 	_ = s.Close(ctx) // a test has no interest in how it ends
 }
 
+// abandon closes the shop without waiting for brokers that are gone.
+func (s *shop) abandon() {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = s.Close(ctx) // it cannot commit
+}
+
 // order writes orders, one each 2 s of their time.
 func (s *shop) order(t testing.TB, n int, from time.Time) {
 	t.Helper()

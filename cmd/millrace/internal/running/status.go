@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,6 +24,18 @@ import (
 type Overview struct {
 	Instances []Instance `json:"instances"`
 	Silent    []Silent   `json:"silent"`
+	Orphans   []Orphan   `json:"orphans"`
+	// LagError says why some lags are only lower bounds.
+	LagError string `json:"lagError"`
+}
+
+// An Orphan is a task without an owner that responds.
+type Orphan struct {
+	Sub        string `json:"subTopology"`
+	Partition  int32  `json:"partition"`
+	Owner      string `json:"owner"`
+	Lag        int64  `json:"lag"`
+	LagUnknown bool   `json:"lagUnknown"`
 }
 
 // A Silent is an instance that does not respond.
@@ -51,6 +65,7 @@ type Instance struct {
 	Steps       []struct {
 		Place     string `json:"place"`
 		Watermark int64  `json:"watermark"`
+		Late      int64  `json:"late"`
 		Dropped   []struct {
 			Reason string `json:"reason"`
 			Failed bool   `json:"failed"`
@@ -79,6 +94,7 @@ type Task struct {
 	Running    bool   `json:"running"`
 	Records    int64  `json:"records"`
 	Lag        int64  `json:"lag"`
+	LagUnknown bool   `json:"lagUnknown"`
 	StreamTime int64  `json:"streamTime"`
 	Restored   int64  `json:"restored"`
 	ToRestore  int64  `json:"toRestore"`
@@ -87,6 +103,8 @@ type Task struct {
 
 func (t *Task) state() string {
 	switch {
+	case t.Running && t.LagUnknown:
+		return "input unreachable"
 	case t.Running:
 		return "running"
 	case t.ToRestore > t.Restored:
@@ -119,9 +137,32 @@ type rawJSON []byte
 // MarshalJSON implements json.Marshaler.
 func (r rawJSON) MarshalJSON() ([]byte, error) { return r, nil }
 
-func (o *Overview) write(w io.Writer) error {
-	instances := cli.NewTable("ADDRESS", "INSTANCE", "STATE", "#TASKS", "#RECORDS", "#LAG")
-	tasks := cli.NewTable("TASK", "INSTANCE", "STATE", "#RECORDS", "#LAG", "STREAM TIME", "#SIZE")
+// lagText formats a lag, which may be only a lower bound.
+func lagText(lag int64, unknown bool) string {
+	switch {
+	case !unknown:
+		return strconv.FormatInt(lag, 10)
+	case lag == 0:
+		return "unknown"
+	}
+	return ">=" + strconv.FormatInt(lag, 10)
+}
+
+// orphansOf returns the number and the total lag of the orphans that match.
+func (o *Overview) orphansOf(match func(Orphan) bool) (tasks int, lag string) {
+	sum, unknown := int64(0), false
+	for _, t := range o.Orphans {
+		if match(t) {
+			tasks, sum, unknown = tasks+1, sum+t.Lag, unknown || t.LagUnknown
+		}
+	}
+	return tasks, lagText(sum, unknown)
+}
+
+// tables returns all instances and all tasks, including those that do not respond.
+func (o *Overview) tables() (instances, tasks *cli.Table) {
+	instances = cli.NewTable("ADDRESS", "INSTANCE", "STATE", "#TASKS", "#RECORDS", "#LAG")
+	tasks = cli.NewTable("TASK", "INSTANCE", "STATE", "#RECORDS", "#LAG", "STREAM TIME", "#SIZE")
 	for _, i := range o.Instances {
 		state := i.State
 		if i.Paused {
@@ -129,15 +170,31 @@ func (o *Overview) write(w io.Writer) error {
 		} else if i.Stall != "" {
 			state = "stalled"
 		}
-		instances.Row(i.Address, i.Instance, state, len(i.Tasks), i.Records, i.Lag)
+		unknown := len(i.Tasks) == 0 && o.LagError != "" || slices.ContainsFunc(i.Tasks, func(t Task) bool { return t.LagUnknown })
+		instances.Row(i.Address, i.Instance, state, len(i.Tasks), i.Records, lagText(i.Lag, unknown))
 		for _, t := range i.Tasks {
 			at := ""
 			if t.StreamTime != 0 {
 				at = time.UnixMilli(t.StreamTime).Format(time.RFC3339)
 			}
-			tasks.Row(fmt.Sprintf("%s-%d", t.Sub, t.Partition), cmp.Or(i.Address, i.Instance), t.state(), t.Records, t.Lag, at, cli.Bytes(float64(t.State)))
+			tasks.Row(fmt.Sprintf("%s-%d", t.Sub, t.Partition), cmp.Or(i.Address, i.Instance), t.state(), t.Records, lagText(t.Lag, t.LagUnknown), at, cli.Bytes(float64(t.State)))
 		}
 	}
+	for _, s := range o.Silent {
+		if n, lag := o.orphansOf(func(t Orphan) bool { return t.Owner == cmp.Or(s.Address, s.Instance) }); n > 0 {
+			instances.Row(s.Address, s.Instance, "no response", n, "", lag)
+		} else {
+			instances.Row(s.Address, s.Instance, "no response", "", "", "")
+		}
+	}
+	for _, t := range o.Orphans {
+		tasks.Row(fmt.Sprintf("%s-%d", t.Sub, t.Partition), t.Owner, "no live owner", "", lagText(t.Lag, t.LagUnknown), "", "")
+	}
+	return instances, tasks
+}
+
+func (o *Overview) write(w io.Writer) error {
+	instances, tasks := o.tables()
 	errs := []error{instances.Write(w)}
 	say := func(format string, args ...any) {
 		_, err := fmt.Fprintf(w, format+"\n", args...)
@@ -145,12 +202,21 @@ func (o *Overview) write(w io.Writer) error {
 	}
 	say("")
 	errs = append(errs, tasks.Write(w))
+	if n, lag := o.orphansOf(func(Orphan) bool { return true }); n > 0 {
+		say("\n%s without a live owner; lag since the last commit: %s", cli.Count(n, "task"), lag)
+	}
+	if o.LagError != "" {
+		say("\nthe lag is incomplete: %s", cli.Clean(o.LagError))
+	}
 	for _, s := range o.Silent {
 		say("\n%s does not answer: %s", cli.Clean(cmp.Or(s.Address, s.Instance)), cli.Clean(s.Error))
 	}
 	for _, i := range o.Instances {
 		if i.Error != "" {
 			say("\n%s has failed: %s", i.Address, cli.Clean(i.Error))
+		}
+		if i.Stall != "" {
+			say("\n%s is stalled: %s", cmp.Or(i.Address, i.Instance), cli.Clean(i.Stall))
 		}
 		for _, w := range i.Watermarks {
 			at := "at its start"
@@ -162,6 +228,9 @@ func (o *Overview) write(w io.Writer) error {
 		for _, s := range i.Steps {
 			if s.Watermark != 0 {
 				say("\nwatermark at %s: %s, of %s", cmp.Or(i.Address, i.Instance), time.UnixMilli(s.Watermark).Format(time.RFC3339), cli.Clean(s.Place))
+			}
+			if s.Late > 0 {
+				say("\n%s of %s late: passed to the Late stream, by %s", cli.Count(s.Late, "record"), cmp.Or(i.Address, i.Instance), cli.Clean(s.Place))
 			}
 			for _, d := range s.Dropped {
 				say("\n%s of %s dropped: %s, by %s", cli.Count(d.Count, "record"), cmp.Or(i.Address, i.Instance), cli.Clean(d.Reason), cli.Clean(s.Place))

@@ -1,7 +1,7 @@
 // The connectors of the cluster with their tasks, and the flows of mirrors.
 import {useState} from 'preact/hooks'
 import {address, usePoll} from './api.js'
-import {counted, Failure, Field, Figures, html, number, Table, time, Value} from './parts.js'
+import {age, Failure, Field, Figures, html, number, Table, time, Value} from './parts.js'
 
 const kinds = {RUNNING: 'good', FAILED: 'bad', UNASSIGNED: 'warn'}
 
@@ -21,12 +21,6 @@ const lag = c => {
 }
 
 const second = ms => time(ms).replace(/\.\d+$/, '')
-
-// age writes a number of ms in the largest unit of which it has two.
-const age = ms => {
-  const [unit, n] = [['day', 86400000], ['hour', 3600000], ['minute', 60000]].find(([, n]) => ms >= 2 * n) ?? ['second', 1000]
-  return counted(Math.floor(ms / n), unit)
-}
 
 const urgency = t => t.state === 'FAILED' ? 0 : t.state === 'UNASSIGNED' ? 1 : 2
 

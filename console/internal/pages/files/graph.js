@@ -1,11 +1,12 @@
 // The topology as a graph: topics, steps and stores, with what flows between them.
-import {useEffect, useMemo, useRef, useState} from 'preact/hooks'
-import {bytes, html, number, rate} from './parts.js'
+import {useEffect, useLayoutEffect, useMemo, useRef, useState} from 'preact/hooks'
+import {bytes, counted, html, number, rate} from './parts.js'
+import {lag} from './trouble.js'
 
 const short = (text, n = 26) => text.length > n ? `${text.slice(0, n - 1)}…` : text
 
 // title is the name of a step without its topology and number.
-const title = name => name.replace(/^[\w.-]+\/(?=[a-z-]+-\d)/, '').replace(/-\d+(?=-|$)/, '')
+export const title = name => name.replace(/^[\w.-]+\/(?=[a-z-]+-\d)/, '').replace(/-\d+(?=-|$)/, '')
 
 // graphOf gives the nodes and edges of a description.
 const graphOf = topology => {
@@ -42,7 +43,15 @@ const useLayout = (graph, wide) => {
 // figuresOf sums up by node what the instances say.
 export const figuresOf = (now, before) => {
   const figures = new Map()
-  const of = id => figures.get(id) ?? figures.set(id, {records: 0, seconds: 0, dropped: 0, lag: 0}).get(id)
+  const of = id => figures.get(id) ?? figures.set(id, {records: 0, seconds: 0, dropped: 0, failed: 0, late: 0, lag: 0}).get(id)
+  const addLag = task => {
+    for (const input of task.inputs) {
+      const f = of(`topic ${input.topic}`)
+      f.lag += input.lag
+      f.lagUnknown ||= task.lagUnknown
+    }
+  }
+  now?.orphans.forEach(addLag)
   for (const i of now?.instances ?? []) {
     const was = before?.instances.find(b => b.address === i.address && b.instance === i.instance)
     const seconds = was && (i.time - was.time) / 1000
@@ -54,37 +63,41 @@ export const figuresOf = (now, before) => {
       f.records += s.records
       f.seconds += s.seconds
       f.place = s.place
+      f.late += s.late ?? 0
       f.waiting = (f.waiting ?? 0) + (s.waiting ?? 0)
       f.watermark = Math.max(f.watermark ?? 0, s.watermark ?? 0)
       for (const d of s.dropped ?? []) {
         if (!['duplicate', 'throttled'].includes(d.reason)) f.loses = true // these two are the purpose of their steps
-        if (!d.failed) f.dropped += d.count
-        else f.failed = (f.failed ?? 0) + d.count
+        f[d.failed ? 'failed' : 'dropped'] += d.count
         f.reasons = {...f.reasons, [d.reason]: (f.reasons?.[d.reason] ?? 0) + d.count}
       }
     }
-    for (const t of i.tasks) {
-      for (const input of t.inputs) {
-        if (input.position >= 0 && input.end >= 0) of(`topic ${input.topic}`).lag += Math.max(0, input.end - input.position)
-      }
-    }
+    i.tasks.forEach(addLag)
   }
   return figures
 }
 
+const orphansOf = (overview, sub) => overview?.orphans.filter(t => t.subTopology === sub.name).length ?? 0
+
 // tasksOf says how the tasks of a sub-topology are.
-const tasksOf = (overview, name) => {
-  const tasks = (overview?.instances ?? []).flatMap(i => i.tasks).filter(t => t.subTopology === name)
+const tasksOf = (overview, sub) => {
+  const name = (sub.topology ? `${sub.topology}/` : '') + sub.name
+  if (sub.global) return `${name}: on every instance`
+  if (!overview) return name
+  const orphans = orphansOf(overview, sub)
+  const tasks = overview.instances.flatMap(i => i.tasks).filter(t => t.subTopology === sub.name)
   const restoring = tasks.filter(t => !t.running && t.toRestore > t.restored)
   const left = restoring.reduce((sum, t) => sum + t.toRestore - t.restored, 0)
-  return [`${name}: ${tasks.length} task${tasks.length === 1 ? '' : 's'}`, left > 0 && `${number(left)} records to restore`,
+  if (orphans > 0) return `${orphans} of ${counted(tasks.length + orphans, 'task')} without a live owner: ${name}` // the end may be cut off
+  return [`${name}: ${counted(tasks.length, 'task')}`, left > 0 && `${number(left)} records to restore`,
     tasks.some(t => t.stateBytes) && `state ${bytes(tasks.reduce((sum, t) => sum + t.stateBytes, 0))}`].filter(Boolean).join(', ')
 }
 
 const line = points => points.map((p, i) => `${i ? 'L' : 'M'}${p.x.toFixed(1)} ${p.y.toFixed(1)}`).join('')
 
 const Box = ({node, at, figures: f, chosen, choose, slowest}) => {
-  const small = node.kind === 'topic' ? f?.lag > 0 && `lag ${number(f.lag)}` : node.kind === 'step' && f?.rate !== undefined && `${number(f.rate)}/s`
+  const small = node.kind === 'topic' ? (f?.lag > 0 || f?.lagUnknown) && `lag ${lag(f.lag, f.lagUnknown)}`
+    : node.kind === 'step' && [f?.rate !== undefined && `${number(f.rate)}/s`, f?.late > 0 && `${number(f.late)} late`].filter(Boolean).join(', ')
   const name = node.kind === 'step' ? title(node.name) : node.name
   const kinds = [node.kind, (f?.loses || f?.waiting > 0) && 'failing', slowest && 'busy'].filter(Boolean).join(' ')
   const press = () => choose(chosen ? null : node.id)
@@ -101,33 +114,40 @@ const Box = ({node, at, figures: f, chosen, choose, slowest}) => {
 // A TopologyGraph is the graph of an application of Millrace, from left to right where there is room.
 export const TopologyGraph = ({overview, before, ...rest}) => {
   const figures = useMemo(() => figuresOf(overview, before), [overview, before])
-  const caption = sub => (sub.topology ? `${sub.topology}/` : '') + tasksOf(overview, sub.name)
-  return html`<${Graph} figures=${figures} caption=${caption} wide=${innerWidth > 700} ...${rest} />`
+  const caption = sub => tasksOf(overview, sub)
+  return html`<${Graph} figures=${figures} caption=${caption} troubled=${sub => orphansOf(overview, sub) > 0} wide=${innerWidth > 700} ...${rest} />`
 }
 
+// legible is the lowest scale at which a graph starts on a phone.
+const legible = 0.85
+
 // A Graph draws a topology, with figures by node and a caption for each sub-topology.
-export const Graph = ({topology, figures, caption, wide, chosen, choose}) => {
+export const Graph = ({topology, figures, caption, troubled, wide, chosen, choose}) => {
   const graph = useMemo(() => graphOf(topology), [topology])
   const places = useLayout(graph, wide)
   const frame = useRef()
   const [zoom, setZoom] = useState()
   const fit = places && Math.min(1, Math.max(0.35, ((frame.current?.clientWidth ?? 1000) - 4) / places.width))
-  const scale = zoom ?? fit
+  const scale = zoom ?? (innerWidth > 700 ? fit : Math.max(fit, legible))
+  useLayoutEffect(() => { // a graph that is wider than its frame is first seen where its records come in
+    const first = places?.nodes[graph.nodes.find(n => n.kind === 'topic')?.id]
+    if (first) frame.current.scrollLeft = first.x * scale - frame.current.clientWidth / 2
+  }, [places])
   const slowest = [...figures].reduce((most, [id, f]) => f.busy > Math.max(0.2, figures.get(most)?.busy ?? 0) ? id : most, null)
   const subs = places && topology.subTopologies.map((sub, i) => {
     const its = graph.nodes.filter(n => n.sub === i)
     const left = Math.min(...its.map(n => places.nodes[n.id].x - n.width / 2)), top = Math.min(...its.map(n => places.nodes[n.id].y - n.height / 2))
     const right = Math.max(...its.map(n => places.nodes[n.id].x + n.width / 2)), bottom = Math.max(...its.map(n => places.nodes[n.id].y + n.height / 2))
-    return {name: sub.name, caption: caption(sub), x: left - 10, y: top - 22, width: right - left + 20, height: bottom - top + 32}
+    return {name: sub.name, caption: caption(sub), troubled: troubled?.(sub) ? 'troubled' : '', x: left - 10, y: top - 22, width: right - left + 20, height: bottom - top + 32}
   })
   return html`<div ref=${frame} class="graph" role="group" aria-label="Topology">
     ${!places ? html`<p class="quiet">Drawing ${graph.nodes.length} nodes…</p>` : html`
     <svg width=${places.width * scale} height=${places.height * scale} viewBox=${`0 0 ${places.width} ${places.height}`}>
-      ${subs.map(s => html`<rect key=${s.name} class="sub" x=${s.x} y=${s.y} width=${s.width} height=${s.height} rx="8" />`)}
+      ${subs.map(s => html`<rect key=${s.name} class=${`sub ${s.troubled}`} x=${s.x} y=${s.y} width=${s.width} height=${s.height} rx="8" />`)}
       ${graph.edges.map(([from, to, step], i) => html`<path key=${`${from}>${to}`} class=${`edge ${step === null ? 'state' : figures.get(step)?.rate > 0 ? 'flows' : ''}`} d=${line(places.edges[i])} />`)}
       ${graph.nodes.map(n => html`<${Box} key=${n.id} node=${n} at=${places.nodes[n.id]} figures=${figures.get(n.id)} chosen=${chosen === n.id} choose=${choose} slowest=${slowest === n.id} />`)}
-      ${subs.map(s => html`<text key=${s.name} class="small name" x=${s.x + s.width / 2} y=${s.y + 14}>${short(s.caption, Math.floor(s.width / 6))}</text>`)}
+      ${subs.map(s => html`<text key=${s.name} class=${`small name ${s.troubled}`} x=${s.x + s.width / 2} y=${s.y + 14}>${short(s.caption, Math.max(s.troubled ? 34 : 0, Math.floor(s.width / 6)))}</text>`)}
     </svg>`}
   </div>
-  <p><button type="button" onClick=${() => setZoom(scale * 1.25)} aria-label="Zoom in">+</button> <button type="button" onClick=${() => setZoom(scale / 1.25)} aria-label="Zoom out">−</button> <button type="button" onClick=${() => setZoom(undefined)}>Fit</button></p>`
+  <p><button type="button" onClick=${() => setZoom(scale * 1.25)} aria-label="Zoom in">+</button> <button type="button" onClick=${() => setZoom(scale / 1.25)} aria-label="Zoom out">−</button> <button type="button" onClick=${() => setZoom(innerWidth > 700 ? undefined : fit)}>Fit</button></p>`
 }

@@ -1,8 +1,10 @@
 // The frame of all pages. The part of the address behind # says which one is shown: #/topics/NAME.
+// What follows a ? there belongs to the page.
 import {render} from 'preact'
 import {useEffect, useState} from 'preact/hooks'
-import {usePoll} from './api.js'
-import {Failure, html} from './parts.js'
+import {logOut, session, usePoll} from './api.js'
+import {age, Failure, html, time} from './parts.js'
+import {useStale} from './stale.js'
 import {Access} from './access.js'
 import {Application} from './application.js'
 import {Charts} from './charts.js'
@@ -33,7 +35,15 @@ const pages = [
   ['access', 'Access', Access],
 ]
 
-const place = () => location.hash.replace(/^#\/?/, '').split('/').map(decodeURIComponent)
+const decoded = part => {
+  try {
+    return decodeURIComponent(part)
+  } catch {
+    return part // typed by hand, as in 100%
+  }
+}
+
+const place = () => location.hash.replace(/^#\/?/, '').split('?')[0].split('/').map(decoded)
 
 const usePlace = () => {
   const [at, set] = useState(place)
@@ -56,9 +66,25 @@ const Theme = () => {
   return html`<button type="button" onClick=${() => set(themes[(themes.indexOf(theme) + 1) % 3])}>Theme: ${theme}</button>`
 }
 
+const LogOut = () => {
+  const [error, set] = useState()
+  return html`<button type="button" class=${error && 'bad'} title=${error?.message} onClick=${() => logOut().catch(set)}>${error ? 'Log out failed: retry' : 'Log out'}</button>`
+}
+
+// Stale says how old the data of the page is.
+const Stale = ({at}) => {
+  const [, tick] = useState()
+  useEffect(() => {
+    const timer = setInterval(() => tick({}), 1000)
+    return () => clearInterval(timer)
+  }, [])
+  return html`<p class="outdated"><b role="alert">Out of date.</b> This page shows the state of ${time(at).slice(0, -4)}, ${age(Date.now() - at)} ago.</p>`
+}
+
 const Console = () => {
   const [name, ...rest] = usePlace()
   const {data, error} = usePoll('./api/topology')
+  const stale = useStale()
   const alone = data?.subTopologies.length === 0 // a cluster without an application
   const shown = pages.filter(([, , , application]) => !alone || !application).filter(([id]) => id !== 'sql' || data?.sql)
   const page = shown.find(([id]) => id === name) ?? shown[0]
@@ -72,9 +98,10 @@ const Console = () => {
     <header>
       <a class="name" href="#/"><img src="./files/icon.svg" alt="" />${app}</a>
       <nav aria-label="Pages">${shown.map(([id, title]) => html`<a key=${id} href=${`#/${id}`} aria-current=${id === page[0] ? 'page' : null}>${title}</a>`)}</nav>
-      <${Theme} />
+      <div class="tools"><${Theme} />${session.loggedIn && html`<${LogOut} />`}</div>
     </header>
-    <main id="content" tabindex="-1"><${Page} key=${page[0]} topology=${data} place=${rest} /></main>`
+    ${stale && html`<${Stale} at=${stale} />`}
+    <main id="content" tabindex="-1" class=${stale && 'stale'}><${Page} key=${page[0]} topology=${data} place=${rest} /></main>`
 }
 
 render(html`<${Console} />`, document.getElementById('console'))

@@ -22,9 +22,18 @@ export const time = ms => {
   return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}.${String(date.getMilliseconds()).padStart(3, '0')}`
 }
 
+// moment is time without ms that are 0.
+export const moment = ms => time(ms).replace(/\.000$/, '')
+
+// age writes a number of ms in the largest unit of which it has two.
+export const age = ms => {
+  const [unit, n] = [['day', 86400000], ['hour', 3600000], ['minute', 60000]].find(([, n]) => ms >= 2 * n) ?? ['second', 1000]
+  return counted(Math.floor(ms / n), unit)
+}
+
 // span writes two times, the day of the second only if it is another one.
 export const span = (from, to) => {
-  const [a, b] = [time(from), time(to)].map(t => t.replace(/\.000$/, ''))
+  const [a, b] = [moment(from), moment(to)]
   return `${a} – ${a.slice(0, 11) === b.slice(0, 11) ? b.slice(11) : b}`
 }
 
@@ -52,7 +61,9 @@ export const Table = ({columns, items, keyOf, none = 'There are none.', label}) 
       <tbody>${items.map(item => html`<tr key=${keyOf(item)} class=${item.new && 'new'}>${columns.map(([title, cell, kind]) => html`<td class=${kind} data-title=${title}><div>${cell(item)}</div></td>`)}</tr>`)}</tbody>
     </table></div>`
 
-export const Figures = ({of}) => html`<div class="figures">${of.map(([name, value, kind]) => html`<div key=${name}><span>${name}</span><b class=${kind}>${value}</b></div>`)}</div>`
+// Figures have a name, a value, a class, and a note that says what the value lacks.
+export const Figures = ({of}) => html`<div class="figures">${of.map(([name, value, kind, note]) =>
+  html`<div key=${name}><span>${name}</span><b class=${kind}>${value}</b>${note && html`<small class="warn">${note}</small>`}</div>`)}</div>`
 
 const long = 300
 

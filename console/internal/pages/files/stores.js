@@ -1,92 +1,155 @@
 // What is in the stores: a key, ranges, windows on a time line, and changes as they come.
-import {useEffect, useRef, useState} from 'preact/hooks'
-import {address, lines, show, useEvents, usePoll, write} from './api.js'
+import {useEffect, useLayoutEffect, useRef, useState} from 'preact/hooks'
+import {address, get, lines, parameters, useEvents, usePoll, write} from './api.js'
 import {counted, duration, Failure, Field, html, number, span, submitted, Table, time, Value} from './parts.js'
+import {setStale} from './stale.js'
+import {TimeLine} from './timeline.js'
+import {Trouble} from './trouble.js'
+import {Closing, closingOf, Rules, rulesOf, usePartitions, windowsPath} from './windows.js'
 
+// most is the number of rows that Live shows.
 const most = 1000
+
+// fields are the parameters of a question, in the form, in the address of the page and in the request.
+const fields = ['key', 'from', 'to', 'prefix', 'since', 'until', 'order']
+
+const isTime = field => field === 'since' || field === 'until'
 
 const idOf = r => write([r.key, r.window?.start, r.window?.end])
 
-const isoOf = text => text && new Date(text).toISOString()
+const pathOf = (store, what) => `./api/stores/${encodeURIComponent(store.name)}/${what}`
 
-// TimeLine draws the windows of a key, as high as their values where these are numbers.
-const TimeLine = ({rows}) => {
-  const first = Math.min(...rows.map(r => r.window.start)), last = Math.max(...rows.map(r => Math.max(r.window.end, r.window.start + 1)))
-  const heights = rows.map(r => Number(r.value)), top = Math.max(...heights.filter(isFinite), 1e-9)
-  return html`<svg class="bars sheet" viewBox="0 0 1000 110" preserveAspectRatio="none" role="img" aria-label=${`${rows.length} windows from ${time(first)} to ${time(last)}`}>
-    ${rows.map((r, i) => {
-      const height = isFinite(heights[i]) ? Math.max(2, 90 * heights[i] / top) : 40
-      return html`<rect key=${idOf(r)} x=${1000 * (r.window.start - first) / (last - first)} y=${100 - height} height=${height}
-        width=${Math.max(2, 1000 * (r.window.end - r.window.start) / (last - first) - 1)}><title>${time(r.window.start)}: ${show(r.value)}</title></rect>`
-    })}</svg>`
-}
-
-// useRows asks for rows once per question, even if it equals the last one, or follows them.
-const useRows = (store, question, live) => {
+// useAnswer asks for rows once per round, even if the path is the same. It asks for the watermarks first, so that no
+// window is called closed whose row is older than its close.
+const useAnswer = (store, path, round) => {
   const [answer, set] = useState({})
-  const path = question && address(`./api/stores/${encodeURIComponent(store)}/${live ? 'watch' : 'rows'}`, live ? question : {limit: 200, ...question})
   useEffect(() => {
     set({})
-    if (!path || live) return
+    if (!path) return
     const stop = new AbortController()
-    lines(path, stop.signal).then(set, error => { if (!stop.signal.aborted) set({error}) })
+    const add = more => { if (!stop.signal.aborted) set(was => ({...was, ...more})) }
+    const ask = async () => {
+      const windows = store.kind === 'keyvalue' ? undefined : await get(windowsPath(store.name), stop.signal)
+      add({windows, at: Date.now(), ...await lines(path, stop.signal)})
+    }
+    ask().catch(error => add({error}))
+    get(pathOf(store, 'count'), stop.signal).then(count => add({count}), () => {}) // no count is shown, and the rows tell why
     return () => stop.abort()
-  }, [path, !live && question])
-  const rows = useRef(new Map()), due = useRef()
-  const draw = () => { // many changes are drawn at once
-    due.current ??= setTimeout(() => {
-      due.current = undefined
-      set({rows: [...rows.current.values()].slice(0, most), more: rows.current.size > most})
-    }, 200)
-  }
-  const change = fresh => row => {
-    rows.current.delete(idOf(row)) // what has changed comes last in the map, and first in the table
-    if (fresh) rows.current.set(idOf(row), {...row, new: rows.caughtUp})
-    if (rows.current.size > 20 * most) rows.current.delete(rows.current.keys().next().value)
-    draw()
-  }
-  useEffect(() => () => clearTimeout(due.current), [])
-  useEvents(live && path, {
-    begin: () => { rows.current = new Map(); rows.caughtUp = false; draw() },
-    row: change(true), delete: change(false),
-    'caught-up': () => { rows.caughtUp = true; draw() },
-    problem: p => set(was => ({...was, error: new Error(p.detail)})),
-  })
+  }, [path, round])
   return answer
 }
 
-const Store = ({store}) => {
-  const {data: count} = usePoll(`./api/stores/${encodeURIComponent(store.name)}/count`, 10000)
-  const [question, ask] = useState({})
-  const [live, setLive] = useState(false)
-  const {rows, more, error} = useRows(store.name, question, live)
-  const timed = store.kind !== 'keyvalue'
-  const shown = live && rows ? [...rows].reverse() : rows
-  const submit = e => {
-    const {since, until, ...rest} = submitted(e)
-    ask({...rest, ...(timed && {since: isoOf(since), until: isoOf(until)})})
+// useWatch follows rows. It gives those that have changed, the latest first, and then the first of the others.
+const useWatch = path => {
+  const [answer, set] = useState({})
+  const seen = useRef(), due = useRef()
+  const fresh = () => ({present: new Map(), changed: new Map(), read: 0})
+  const draw = () => { // many changes are drawn at once
+    due.current ??= setTimeout(() => {
+      due.current = undefined
+      const {present, changed, read, caughtUp, cut, error, lost} = seen.current
+      const rows = [...[...changed.values()].reverse(), ...present.values()]
+      set({path, rows: caughtUp || rows.length ? rows.slice(0, most) : undefined, more: cut || rows.length > most, reading: !caughtUp && !error && read, error, lost})
+    }, 200)
   }
-  return html`<form class="ask" onSubmit=${submit}>
-      <${Field} label="Key" name="key" />
-      <${Field} label="From key" name="from" /><${Field} label="To key" name="to" />
-      ${timed ? html`<${Field} label="Since" name="since" type="datetime-local" step="1" /><${Field} label="Until" name="until" type="datetime-local" step="1" />`
-        : html`<${Field} label="Prefix" name="prefix" />`}
-      ${!live && html`<label>Order<select name="order"><option value="">by key</option><option value="backward">backward</option></select></label>`}
-      <button>Query</button>
-      <button type="button" aria-pressed=${String(live)} onClick=${() => setLive(!live)}>Live</button>
-    </form>
-    ${count && html`<p class="quiet">About ${counted(count.rows, 'row')} in all.</p>`}
-    <${Failure} error=${error} />
-    ${!rows && !error && html`<p class="quiet">Asking…</p>`}
-    ${timed && question.key && rows?.length > 1 && html`<${TimeLine} rows=${rows} />`}
-    ${rows && html`<${Table} label="Rows" items=${shown} keyOf=${idOf} none="No rows found. Changes show once they are committed." columns=${[
-      ['Key', r => html`<${Value} of=${r.key} />`, 'text'], ...(timed ? [['Window', r => span(r.window.start, r.window.end), 'n']] : []),
-      ['Value', r => html`<${Value} of=${r.value} />`, 'text'], ['Timestamp', r => time(r.timestamp), 'n'],
-    ]} />`}
-    ${more && html`<p class="quiet">There are more than these ${number(rows.length)}. ${!live && html`<button type="button" onClick=${() => ask({...question, limit: rows.length * 5})}>More</button>`}</p>`}`
+  useLayoutEffect(() => {
+    seen.current = fresh()
+    set({})
+    return () => {
+      due.current = clearTimeout(due.current)
+      setStale(seen)
+    }
+  }, [path])
+  const change = exists => row => {
+    const s = seen.current, id = idOf(row)
+    s.present.delete(id)
+    s.changed.delete(id)
+    if (!s.caughtUp) {
+      if (++s.read <= most) s.present.set(id, row)
+      else s.cut = true
+    } else if (exists && s.changed.set(id, {...row, new: true}).size > most) {
+      s.cut = s.changed.delete(s.changed.keys().next().value)
+    }
+    draw()
+  }
+  const end = (error, lost) => {
+    const s = seen.current
+    if (!s.error && (s.caughtUp || s.read > 0)) setStale(seen, Date.now())
+    Object.assign(s, {error, lost})
+    draw()
+  }
+  useEvents(path, {
+    begin: () => { seen.current = fresh(); setStale(seen); draw() },
+    row: change(true), delete: change(false),
+    'caught-up': () => { seen.current.caughtUp = true; draw() },
+    problem: p => end(new Error(p.detail), false), lost: error => end(error, true),
+  })
+  return answer.path === path ? answer : {}
 }
 
-export const Stores = ({place: [name]}) => {
+// A Question is the form. It shows what the address of the page asks.
+const Question = ({timed, question, live, ask}) => {
+  const form = useRef()
+  useLayoutEffect(() => {
+    for (const field of fields.filter(field => form.current.elements[field])) {
+      const text = question[field] ?? ''
+      form.current.elements[field].value = text && isTime(field) ? time(Date.parse(text)).slice(0, 19).replace(' ', 'T') : text
+    }
+  }, [write(question), live])
+  const send = (typed, live) => ask({
+    order: question.order, ...Object.fromEntries(Object.entries(typed).map(([field, text]) => [field, text && isTime(field) ? new Date(text).toISOString() : text])),
+  }, live)
+  return html`<form class="ask" ref=${form} onSubmit=${e => send(submitted(e), live)}>
+    <${Field} label="Key" name="key" />
+    <${Field} label="From key" name="from" /><${Field} label="To key" name="to" />
+    ${timed ? html`<${Field} label="Since" name="since" type="datetime-local" step="1" /><${Field} label="Until" name="until" type="datetime-local" step="1" />`
+      : html`<${Field} label="Prefix" name="prefix" />`}
+    <label>Order${live ? html`<select key="live" disabled><option>latest first</option></select>`
+      : html`<select key="order" name="order"><option value="">by key</option><option value="backward">backward</option></select>`}</label>
+    <button>Query</button>
+    <button type="button" aria-pressed=${String(live)} onClick=${() => send(Object.fromEntries(new FormData(form.current)), !live)}>Live</button>
+  </form>`
+}
+
+const Store = ({store, rules}) => {
+  const given = parameters(), live = given.live === '1', timed = store.kind !== 'keyvalue'
+  const question = Object.fromEntries(fields.filter(field => given[field]).map(field => [field, given[field]]))
+  const [round, setRound] = useState(0)
+  const [longer, setLonger] = useState({}) // the limit, which holds for one question
+  const limit = longer.of === write(question) ? longer.limit : 200
+  const ask = (typed, live) => {
+    location.hash = address(`#/stores/${encodeURIComponent(store.name)}`, {...Object.fromEntries(fields.map(field => [field, typed[field]])), live: live ? 1 : ''})
+    if (write(parameters()) === write(given)) setRound(round + 1) // no new address has it asked
+  }
+  const answer = useAnswer(store, !live && address(pathOf(store, 'rows'), {...question, limit}), round)
+  const watch = useWatch(live && address(pathOf(store, 'watch'), {...question, order: ''}))
+  const {rows, more, error, at, count, reading, lost} = live ? watch : answer
+  // A watch waits in silence for tasks that do not run, so the application is asked whether they do.
+  const {data: overview} = usePoll(live || !rows ? './api/app' : null, 2000)
+  const polled = usePoll(live && timed ? windowsPath(store.name) : null, 2000).data
+  const windows = live ? polled : answer.windows
+  const oneKey = timed && rows?.length > 0 && new Set(rows.map(r => write(r.key))).size === 1
+  const partitions = usePartitions(store.name, rows, windows, oneKey)
+  const closing = windows?.closesAfter === undefined ? undefined : r => closingOf(r, windows, partitions)
+  const toKey = r => address(`#/stores/${encodeURIComponent(store.name)}`, {...question, from: '', to: '', key: typeof r.key === 'string' ? r.key : write(r.key), live: given.live})
+  return html`<${Question} timed=${timed} question=${question} live=${live} ask=${ask} />
+    ${closing && html`<${Rules} kind=${store.kind} rules=${rules} windows=${windows} />`}
+    ${at && html`<p class="quiet">Committed rows as of ${time(at).slice(0, -4)}. ${count && `About ${counted(count.rows, 'row')} in all.`}</p>`}
+    <${Failure} error=${error && live ? {message: `${lost ? 'Live is interrupted, and tries again' : 'Live has stopped'}: ${error.message}`} : error} />
+    <${Trouble} overview=${overview}><b>${rows ? 'Changes may be missing.' : 'The rows may be unavailable.'}</b><//>
+    ${!error && (reading > 0 ? html`<p class="warn">Reading the rows: ${number(reading)} so far.</p>` : !rows && html`<p class="quiet">Waiting for the rows…</p>`)}
+    ${oneKey && html`<${TimeLine} rows=${rows} closing=${closing} partial=${more} />`}
+    ${rows && !(more && rows.length === 0) && html`<${Table} label="Rows" items=${rows} keyOf=${idOf} none="No rows found. Changes show once they are committed." columns=${[
+      ['Key', r => html`<${Value} of=${r.key} />`, 'text'], ...(timed ? [['Window', r => span(r.window.start, r.window.end), 'n']] : []),
+      ...(closing ? [['State', r => html`<${Closing} of=${closing(r)} />`]] : []),
+      ['Value', r => html`<${Value} of=${r.value} />`, 'text'], ['Timestamp', r => time(r.timestamp), 'n'],
+      ...(timed && !oneKey ? [['Time line', r => r.key !== '' && !r.key?.$bytes && html`<a href=${toKey(r)}>Draw</a>`]] : []),
+    ]} />`}
+    ${more && html`<p class="quiet">There are more than these ${number(rows.length)}. ${
+      live ? 'A row that changes comes to the top.' : html`<button type="button" onClick=${() => setLonger({of: write(question), limit: limit * 5})}>More</button>`}</p>`}`
+}
+
+export const Stores = ({topology, place: [name]}) => {
   const {data, error} = usePoll('./api/stores')
   const stores = data?.filter(s => s.queryable) ?? []
   const store = name ? stores.find(s => s.name === name) : stores[0]
@@ -96,5 +159,5 @@ export const Stores = ({place: [name]}) => {
     ${store && html`<form class="ask"><label>Store<select value=${store.name} onChange=${e => { location.hash = `#/stores/${encodeURIComponent(e.target.value)}` }}>
         ${stores.map(s => html`<option key=${s.name} value=${s.name} selected=${s === store}>${s.name}</option>`)}</select></label>
       <span class="quiet">${{keyvalue: 'keys', window: 'windows', session: 'sessions'}[store.kind]}, ${store.encodings}${store.topology && `, in topology ${store.topology}`}${store.retention && `, kept for ${duration(store.retention)} of event time (ktable.Retention)`}</span></form>
-      <${Store} key=${store.name} store=${store} />`}`
+      <${Store} key=${store.name} store=${store} rules=${rulesOf(topology, store.name)} />`}`
 }

@@ -10,7 +10,10 @@ const within = (tasks, sub) => sub ? tasks.filter(t => t.slice(0, t.lastIndexOf(
 
 const lagsOf = group => {
   const lags = new Map()
-  for (const p of group.partitions) lags.set(`topic ${p.topic}`, {lag: (lags.get(`topic ${p.topic}`)?.lag ?? 0) + Math.max(0, p.lag)})
+  for (const p of group.partitions) {
+    const was = lags.get(`topic ${p.topic}`)
+    lags.set(`topic ${p.topic}`, {lag: (was?.lag ?? 0) + Math.max(0, p.lag), lagUnknown: was?.lagUnknown || p.lag < 0})
+  }
   return lags
 }
 
