@@ -24,11 +24,11 @@ func (b *bench) indexes(ctx context.Context, r *report) error {
 	rows := max(int(1e6*b.scale)/1000, 1) * 1000
 	var plain, indexed []figures.Figures
 	for range b.warm + 1 { // in turns, so that a drift of the machine affects both alike
-		without, err := b.runIndexed(ctx, rows, false)
+		without, err := b.runIndexed(ctx, rows)
 		if err != nil {
 			return err
 		}
-		with, err := b.runIndexed(ctx, rows, true)
+		with, err := b.runIndexed(ctx, rows, "-index")
 		if err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func (b *bench) indexes(ctx context.Context, r *report) error {
 	write("A change that keeps the indexed value", func(f figures.Figures) float64 { return f.Update })
 	write("A change of the indexed value", func(f figures.Figures) float64 { return f.Move })
 
-	large, err := b.runIndexed(ctx, 10*rows, true)
+	large, err := b.runIndexed(ctx, 10*rows, "-index", "-changes=false")
 	if err != nil {
 		return err
 	}
@@ -67,15 +67,12 @@ func (b *bench) indexes(ctx context.Context, r *report) error {
 }
 
 // runIndexed runs the program indexed once.
-func (b *bench) runIndexed(ctx context.Context, rows int, index bool) (f figures.Figures, err error) {
+func (b *bench) runIndexed(ctx context.Context, rows int, flags ...string) (f figures.Figures, err error) {
 	b.runs++
 	id := fmt.Sprint("indexed", b.runs)
-	b.logf("%d rows, index: %t", rows, index)
+	b.logf("%d rows %v", rows, flags)
 	data := filepath.Join(b.dir, id)
-	argv := []string{
-		filepath.Join(b.bin, "bench-indexed"), "-id", id, "-broker", b.nodes[rig.Bundled].Addr, "-data", data,
-		"-rows", strconv.Itoa(rows), "-index=" + strconv.FormatBool(index),
-	}
+	argv := append([]string{filepath.Join(b.bin, "bench-indexed"), "-id", id, "-broker", b.nodes[rig.Bundled].Addr, "-data", data, "-rows", strconv.Itoa(rows)}, flags...)
 	if b.profs != "" {
 		argv = append(argv, "-profile", filepath.Join(b.profs, id+".cpu"))
 	}

@@ -234,13 +234,19 @@ func TestAPanicOfAnIndexFailsOnlyItsQueriesWhileTheRowExists(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	f := startFleet(t, millrace.Config{}, func(d driver) string { return d.City[:2] }, 1)
+	cfg, initials := millrace.Config{Data: t.TempDir()}, func(d driver) string { return d.City[:2] }
+	f := startFleet(t, cfg, initials, 1)
 	put := func(city string) query.Option {
 		partition, offset := f.put(t, drivers, "ann", driver{city, 1}, 1)
 		return query.After("drivers", partition, offset)
 	}
-	if _, err := listOf(f.byCity.Equal(ctx, "Os", put("X"))); err == nil || !strings.Contains(err.Error(), `"by-city" panics for the row "ann": runtime error`) {
-		t.Errorf("got %v", err)
+	written := put("X")
+	for _, where := range []string{"in memory", "on disk"} {
+		if _, err := listOf(f.byCity.Equal(ctx, "Os", written)); err == nil || !strings.Contains(err.Error(), `"by-city" panics for the row "ann": runtime error`) {
+			t.Errorf("with the row %s: %v", where, err)
+		}
+		f.stop()
+		f = startFleet(t, cfg, initials, 1)
 	}
 	if got, err := listOf(f.byCancels.Equal(ctx, 1)); len(got) != 1 || err != nil {
 		t.Errorf("the other index has %v, %v", got, err)

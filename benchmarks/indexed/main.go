@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Program indexed is Millrace's side of the group indexes. It fills a table through a broker, changes every row, and
-// then queries the table. It prints its [figures.Figures] as JSON.
+// Program indexed is Millrace's side of the group indexes. It fills a table through a broker, queries it, and then
+// changes every row. It prints its [figures.Figures] as JSON.
 package main
 
 import (
@@ -48,7 +48,7 @@ const (
 type run struct {
 	id, broker, data string
 	rows             int
-	indexed          bool
+	indexed, changes bool
 	drivers          topic.Topic[string, driver]
 }
 
@@ -66,6 +66,7 @@ func main() {
 	flag.StringVar(&r.data, "data", "", "the data `directory`")
 	flag.IntVar(&r.rows, "rows", 1_000_000, "the `number` of rows, a multiple of 10")
 	flag.BoolVar(&r.indexed, "index", false, "index the table, and query it")
+	flag.BoolVar(&r.changes, "changes", true, "change every row twice after the queries")
 	profile := flag.String("profile", "", "write a CPU profile to this `file`")
 	flag.Parse()
 	r.drivers = topic.Of[string, driver](r.id)
@@ -105,13 +106,13 @@ func (r *run) measure(ctx context.Context) (f figures.Figures, err error) {
 	if err := rig.CreateTopics(ctx, kadm.NewClient(client), nil, r.id); err != nil {
 		return f, err
 	}
-	for round, cost := range []*float64{&f.Insert, &f.Update, &f.Move} {
-		if *cost, err = r.write(ctx, client, round); err != nil {
-			return f, err
-		}
-	}
-	if r.indexed {
+	if f.Insert, err = r.write(ctx, client, 0); err == nil && r.indexed {
 		err = r.query(ctx, &f)
+	}
+	for round, cost := range []*float64{&f.Update, &f.Move} {
+		if err == nil && r.changes {
+			*cost, err = r.write(ctx, client, round+1)
+		}
 	}
 	return f, errors.Join(err, rig.DeleteTopicsOf(ctx, client, r.id))
 }
@@ -180,7 +181,7 @@ func (r *run) write(ctx context.Context, client *kgo.Client, round int) (float64
 	return rig.PerRecord(used.CPU-before.CPU, r.rows), err
 }
 
-// query times lookups of random streets by the index, and one by a scan, on a restarted application.
+// query times the search for a street by a scan, and then for random streets by the index, on a restarted application.
 func (r *run) query(ctx context.Context, f *figures.Figures) (err error) {
 	i, err := r.start(ctx)
 	if err != nil {
@@ -196,6 +197,10 @@ func (r *run) query(ctx context.Context, f *figures.Figures) (err error) {
 		}
 		return time.Since(began), err
 	}
+	scan, err := timed(func(string) iter.Seq2[query.Row[string, driver], error] { return i.rows.All(ctx) })
+	if err != nil {
+		return err
+	}
 	times := make([]time.Duration, lookups)
 	for n := range times {
 		if times[n], err = timed(func(s string) iter.Seq2[query.Row[string, driver], error] { return i.byStreet.Equal(ctx, s) }); err != nil {
@@ -203,9 +208,8 @@ func (r *run) query(ctx context.Context, f *figures.Figures) (err error) {
 		}
 	}
 	slices.Sort(times)
-	scan, err := timed(func(string) iter.Seq2[query.Row[string, driver], error] { return i.rows.All(ctx) })
 	f.Lookup, f.SlowLookup, f.Scan = rig.PerRecord(rig.Percentile(times, 50), 1), rig.PerRecord(rig.Percentile(times, 99), 1), rig.PerRecord(scan, 1)
-	return err
+	return nil
 }
 
 func count(rows iter.Seq2[query.Row[string, driver], error], wanted func(driver) bool) (n int, _ error) {

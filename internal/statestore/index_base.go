@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/statestore/indexkey"
 )
 
 // An indexedBase is the backing store of a key-value store with indexes. It adds the changes of index entries to each
@@ -30,6 +32,8 @@ type indexedBase struct {
 	obsolete []string
 	// state describes the stored entries. It is replaced with mu held, and never modified.
 	state atomic.Pointer[indexState]
+	// writes counts the writes of rows that have begun.
+	writes atomic.Int64
 
 	stopBuilder context.CancelFunc
 	builder     sync.WaitGroup
@@ -91,6 +95,7 @@ func (b *indexedBase) writeRows(w *Writes, h Header) error {
 	if err != nil {
 		return err
 	}
+	b.writes.Add(1)
 	rows := &w.merged
 	old, err := b.storedKeys(rows)
 	if err != nil {
@@ -106,7 +111,7 @@ func (b *indexedBase) writeRows(w *Writes, h Header) error {
 				changes.add(is, key, false)
 			}
 		}
-		progress.Entries += changes.added
+		progress.count(changes)
 		all.addEntries(changes)
 	}
 	return b.endWrite(&all, state, h)
@@ -206,7 +211,8 @@ type entryChanges struct {
 	prefix  []byte
 	keys    byteList
 	deleted []bool
-	added   int64 // puts minus deletions
+	// The puts minus the deletions: of all entries, and of those with the index key [indexkey.Failed].
+	added, failed int64
 }
 
 func newEntryChanges(x *Index, expected int) *entryChanges {
@@ -222,8 +228,12 @@ func (c *entryChanges) add(indexKey, rowKey []byte, deleted bool) {
 	c.keys.data = append(append(append(data, c.prefix...), indexKey...), rowKey...)
 	c.keys.end()
 	c.deleted = append(c.deleted, deleted)
-	if c.added++; deleted {
-		c.added -= 2
+	n := int64(1)
+	if deleted {
+		n = -1
+	}
+	if c.added += n; indexKey[0] == indexkey.Failed {
+		c.failed += n
 	}
 }
 

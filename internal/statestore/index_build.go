@@ -92,6 +92,6 @@ func (b *indexedBase) nextEntries(x *Index, p *indexProgress) (_ *entryChanges, 
 		key, _ = x.key(key[:0], value)
 		changes.add(key, rows.Key(), false)
 	}
-	p.Entries += changes.added
+	p.count(changes)
 	return changes, nil
 }

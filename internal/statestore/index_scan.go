@@ -50,7 +50,7 @@ func (v RawView) scanIndex(s Span) (RawRows, error) {
 	if bytes.Compare(lower, upper) >= 0 {
 		return s.Merge(), v.failed(snap.close())
 	}
-	return s.Merge(snap.sources(lower, upper)...), nil
+	return s.Merge(append(snap.buffered(lower, upper), snap.stored(lower, upper))...), nil
 }
 
 // usable returns the position of the index with the given ID, if that index is whole. b may be nil.
@@ -81,10 +81,13 @@ type indexSnapshot struct {
 
 	buffers       []*WriteBuffer
 	entries, rows Iterator
+	writes        int64 // indexedBase.writes before the iterators were opened
+	failed        bool  // the backing store had entries with the key indexkey.Failed then
 }
 
 func (s *indexSnapshot) open(seen committedBuffers) (err error) {
-	s.buffers = seen.buffers
+	b := s.stack.indexed
+	s.buffers, s.writes, s.failed = seen.buffers, b.writes.Load(), b.state.Load().Indexes[s.position].Failed > 0
 	if s.entries, err = s.stack.base.IterateIndex(nil, nil, s.order); err != nil {
 		return err
 	}
@@ -104,7 +107,12 @@ func (s *indexSnapshot) close() (err error) {
 
 // checkFailed returns an error if the index's function has panicked for a row. That row might belong to any result.
 func (s *indexSnapshot) checkFailed() error {
-	for _, rows := range s.sources([]byte{indexkey.Failed}, []byte{indexkey.Valid}) {
+	lower, upper := []byte{indexkey.Failed}, []byte{indexkey.Valid}
+	sources := s.buffered(lower, upper)
+	if s.failed {
+		sources = append(sources, s.stored(lower, upper))
+	}
+	for _, rows := range sources {
 		if rows.Next() {
 			key := rows.Place()[1:]
 			_, err := s.stack.indexed.keyOf(s.index, key, rows.Value())
@@ -117,12 +125,16 @@ func (s *indexSnapshot) checkFailed() error {
 	return nil
 }
 
-// sources returns the rows with index keys in [lower, upper), as one iterator for the backing store and one for each
-// buffer. No row is in two of them. They replace the iterators of the previous call.
-func (s *indexSnapshot) sources(lower, upper []byte) []RawRows {
+// stored returns the rows of the backing store with index keys in [lower, upper). The result of an earlier call becomes
+// invalid.
+func (s *indexSnapshot) stored(lower, upper []byte) RawRows {
 	prefix := entryPrefix(s.index.Name)
 	s.entries.Narrow(slices.Concat(prefix, lower), slices.Concat(prefix, upper))
-	all := []RawRows{&storedIndexRows{snapshot: s, prefix: len(prefix)}}
+	return &storedIndexRows{snapshot: s, prefix: len(prefix)}
+}
+
+// buffered returns the rows of the write buffers with index keys in [lower, upper), as one iterator for each buffer.
+func (s *indexSnapshot) buffered(lower, upper []byte) (all []RawRows) {
 	for i, l := range s.buffers {
 		keys := l.indexKeys[s.position]
 		order := keys.order()
@@ -184,7 +196,7 @@ type storedIndexRows struct {
 	indexRow
 	snapshot *indexSnapshot
 	prefix   int // the length of an entry's key before its index key
-	bound    []byte
+	buf      []byte
 	err      error
 }
 
@@ -206,17 +218,23 @@ func (r *storedIndexRows) Next() bool {
 	return false
 }
 
-// read looks a row up in the snapshot. The backing store's own lookups may see a later commit.
-func (r *storedIndexRows) read(key []byte) error {
-	rows := r.snapshot.rows
-	r.bound = append(append(r.bound[:0], key...), 0)
-	if rows.Narrow(key, r.bound); !rows.Next() {
-		return cmp.Or(rows.Err(), r.snapshot.index.Mismatch(key))
+// read looks a row up as of the snapshot. The backing store's own lookup is faster than a seek, since it skips table files
+// by their filters. But after a write, it may see a later commit.
+func (r *storedIndexRows) read(key []byte) (err error) {
+	s, ok := r.snapshot, false
+	if r.buf, ok, err = s.stack.base.AppendGet(r.buf[:0], key); s.stack.indexed.writes.Load() != s.writes {
+		s.rows.Narrow(key, append(slices.Clip(key), 0))
+		if ok, err = s.rows.Next(), s.rows.Err(); ok {
+			r.buf = append(r.buf[:0], s.rows.Value()...)
+		}
 	}
-	if r.body = rows.Value(); len(r.body) < stampLen {
+	switch r.body = r.buf; {
+	case err == nil && !ok:
+		return s.index.Mismatch(key)
+	case err == nil && len(r.body) < stampLen:
 		return fmt.Errorf("row %x: %w", key, ErrDamaged)
 	}
-	return nil
+	return err
 }
 
 func (r *storedIndexRows) Err() error   { return failedIn(r.snapshot.stack.name, r.err) }

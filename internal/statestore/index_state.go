@@ -33,6 +33,13 @@ type indexProgress struct {
 	Whole   bool   `json:"whole"`
 	Next    []byte `json:"next"` // unless Whole, only the rows before this key have entries
 	Entries int64  `json:"entries"`
+	Failed  int64  `json:"failed"` // how many of them are of rows for which the function has panicked
+}
+
+// count adds changes to the numbers of entries.
+func (p *indexProgress) count(c *entryChanges) {
+	p.Entries += c.added
+	p.Failed += c.failed
 }
 
 // covers reports whether the index has the entry of a row with this key, if the row exists.

@@ -11,7 +11,7 @@ import {Closing, closingOf, Rules, rulesOf, usePartitions, windowsPath} from './
 const most = 1000
 
 // fields are the parameters of a question, in the form, in the address of the page and in the request.
-const fields = ['key', 'from', 'to', 'prefix', 'since', 'until', 'order']
+const fields = ['index', 'key', 'from', 'to', 'prefix', 'since', 'until', 'order']
 
 const isTime = field => field === 'since' || field === 'until'
 
@@ -88,7 +88,7 @@ const useWatch = path => {
 }
 
 // A Question is the form. It shows what the address of the page asks.
-const Question = ({timed, question, live, ask}) => {
+const Question = ({timed, indexes, question, live, ask}) => {
   const form = useRef()
   useLayoutEffect(() => {
     for (const field of fields.filter(field => form.current.elements[field])) {
@@ -100,6 +100,8 @@ const Question = ({timed, question, live, ask}) => {
     order: question.order, ...Object.fromEntries(Object.entries(typed).map(([field, text]) => [field, text && isTime(field) ? new Date(text).toISOString() : text])),
   }, live)
   return html`<form class="ask" ref=${form} onSubmit=${e => send(submitted(e), live)}>
+    ${indexes && html`<label>Keys are<select name="index"><option value="">those of the rows</option>
+      ${indexes.map(x => html`<option key=${x.name} value=${x.name}>values of index ${x.name}</option>`)}</select></label>`}
     <${Field} label="Key" name="key" />
     <${Field} label="From key" name="from" /><${Field} label="To key" name="to" />
     ${timed ? html`<${Field} label="Since" name="since" type="datetime-local" step="1" /><${Field} label="Until" name="until" type="datetime-local" step="1" />`
@@ -132,7 +134,7 @@ const Store = ({store, rules}) => {
   const partitions = usePartitions(store.name, rows, windows, oneKey)
   const closing = windows?.closesAfter === undefined ? undefined : r => closingOf(r, windows, partitions)
   const toKey = r => address(`#/stores/${encodeURIComponent(store.name)}`, {...question, from: '', to: '', key: typeof r.key === 'string' ? r.key : write(r.key), live: given.live})
-  return html`<${Question} timed=${timed} question=${question} live=${live} ask=${ask} />
+  return html`<${Question} timed=${timed} indexes=${store.indexes} question=${question} live=${live} ask=${ask} />
     ${closing && html`<${Rules} kind=${store.kind} rules=${rules} windows=${windows} />`}
     ${at && html`<p class="quiet">Committed rows as of ${time(at).slice(0, -4)}. ${count && `About ${counted(count.rows, 'row')} in all.`}</p>`}
     <${Failure} error=${error && live ? {message: `${lost ? 'Live is interrupted, and tries again' : 'Live has stopped'}: ${error.message}`} : error} />
@@ -141,6 +143,7 @@ const Store = ({store, rules}) => {
     ${oneKey && html`<${TimeLine} rows=${rows} closing=${closing} partial=${more} />`}
     ${rows && !(more && rows.length === 0) && html`<${Table} label="Rows" items=${rows} keyOf=${idOf} none="No rows found. Changes show once they are committed." columns=${[
       ['Key', r => html`<${Value} of=${r.key} />`, 'text'], ...(timed ? [['Window', r => span(r.window.start, r.window.end), 'n']] : []),
+      ...(question.index ? [[question.index, r => html`<${Value} of=${r.indexed?.[question.index]} />`, 'text']] : []),
       ...(closing ? [['State', r => html`<${Closing} of=${closing(r)} />`]] : []),
       ['Value', r => html`<${Value} of=${r.value} />`, 'text'], ['Timestamp', r => time(r.timestamp), 'n'],
       ...(timed && !oneKey ? [['Time line', r => r.key !== '' && !r.key?.$bytes && html`<a href=${toKey(r)}>Draw</a>`]] : []),
