@@ -147,6 +147,11 @@ func (b *diskBase) Iterate(lower, upper []byte, o statestore.Order) (statestore.
 	return &diskIterator{data: b.now.data, keys: keys, at: -1}, nil
 }
 
+// IterateIndex fails, because no store on this disk has an index.
+func (*diskBase) IterateIndex([]byte, []byte, statestore.Order) (statestore.Iterator, error) {
+	return nil, errors.ErrUnsupported
+}
+
 // within tells whether a key is in [lower, upper); nil leaves an end open.
 func within(key string, lower, upper []byte) bool {
 	return (lower == nil || key >= string(lower)) && (upper == nil || key < string(upper))

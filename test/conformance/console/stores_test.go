@@ -49,7 +49,7 @@ func (b *browser) clickButton(text string) {
 func TestStoresFollowChangesAndKeepTheirQuestion(t *testing.T) {
 	top := processor.NewTopology("words")
 	kstream.From(top, orders).Foreach(func(processor.Record[string, order]) {})
-	kstream.From(top, topic.Of[string, string]("words")).GroupByKey().Count("counts")
+	kstream.From(top, topic.Of[string, string]("words")).GroupByKey().Count("counts").Index("by-count", func(n int64) int64 { return n })
 	s, b := openWith(t, top, "", func(cfg *millrace.Config) { cfg.Partitions = 1 }), openBrowser(t)
 	send := func(t *testing.T, words ...string) {
 		t.Helper()
@@ -75,6 +75,15 @@ func TestStoresFollowChangesAndKeepTheirQuestion(t *testing.T) {
 		send(t, "be")
 		send(t, "zebra")
 		b.await(keys + `.startsWith("zebra; be; a&b ?#; w00000") && ` + columnOf("Value") + `.startsWith("1; 2; 1")`)
+	})
+	t.Run("an index selects rows by value", func(t *testing.T) {
+		defer b.within(t)()
+		send(t, "w00007", "w00007", "w00007", "w00007")
+		b.open(s.ConsoleURL() + "#/stores/counts")
+		b.await(keys + `.startsWith("a&b ?#")`)
+		b.run(chromedp.Evaluate[string](`document.querySelector("[name=index]").value = "by-count"`))
+		b.run(chromedp.SendKeys("[name=from]", "5\r"))
+		b.await(keys + ` == "w00007" && ` + columnOf("by-count") + ` == "5"`)
 	})
 	t.Run("the address has the question", func(t *testing.T) {
 		defer b.within(t)()
