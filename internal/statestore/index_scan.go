@@ -221,7 +221,8 @@ func (r *storedIndexRows) Next() bool {
 // read looks a row up as of the snapshot. The backing store's own lookup is faster than a seek, since it skips table files
 // by their filters. But after a write, it may see a later commit.
 func (r *storedIndexRows) read(key []byte) (err error) {
-	s, ok := r.snapshot, false
+	s := r.snapshot
+	var ok bool
 	if r.buf, ok, err = s.stack.base.AppendGet(r.buf[:0], key); s.stack.indexed.writes.Load() != s.writes {
 		s.rows.Narrow(key, append(slices.Clip(key), 0))
 		if ok, err = s.rows.Next(), s.rows.Err(); ok {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,16 +30,25 @@ import (
 // queriedKeys is how many keys the table has. The value of each grows.
 const queriedKeys = 50
 
-func startQueried(ctx context.Context, addr, data string) (*millrace.Instance, query.Rows[string, int64], error) {
+// queried are the handles of a table, and of the indexes by value of that table and of a global copy of it.
+type queried struct {
+	query.Rows[string, int64]
+	byValue, copyByValue query.IndexRows[string, int64, int64]
+}
+
+func startQueried(ctx context.Context, addr, data string) (*millrace.Instance, queried, error) {
 	t := processor.NewTopology("queried")
 	table := ktable.From(t, "latest", topic.Of[string, int64]("values"))
+	copied, same := topic.Of[string, int64]("copied"), func(n int64) int64 { return n }
+	table.To(copied)
+	byValue, copyByValue := table.Index("by-value", same), ktable.Global(t, "copy", copied).Index("by-value", same)
 	cfg := millrace.Config{Brokers: []string{addr}, Data: data, Partitions: 6, HTTP: "127.0.0.1:0"}
 	cfg.Engine.CommitInterval, cfg.Engine.SessionTimeout = 300*time.Millisecond, 3*time.Second
 	i, err := millrace.Start(ctx, t, cfg)
 	if err != nil {
-		return nil, query.Rows[string, int64]{}, err
+		return nil, queried{}, err
 	}
-	return i, query.Table(i.App, table), nil
+	return i, queried{query.Table(i.App, table), query.Index(i.App, byValue), query.Index(i.App, copyByValue)}, nil
 }
 
 // TestQueriedInstance is an instance in a process of its own that asks, until its input ends.
@@ -64,7 +74,7 @@ func TestQueriedInstance(t *testing.T) {
 
 // askOnAndOn asks for keys and for all rows until ctx ends. Whatever happens to the instances, no value goes back, no
 // row that was there is missing, and rows are in order. It returns what it has seen, and how often it was answered.
-func askOnAndOn(ctx context.Context, t *testing.T, table query.Rows[string, int64]) (seen map[string]int64, answers int) {
+func askOnAndOn(ctx context.Context, t *testing.T, table queried) (seen map[string]int64, answers int) {
 	seen = map[string]int64{}
 	note := func(key string, value int64) {
 		if value < seen[key] {
@@ -86,6 +96,13 @@ func askOnAndOn(ctx context.Context, t *testing.T, table query.Rows[string, int6
 			note(key, value)
 			answers++
 		}
+		indexed, err := byIndex(bound, t, table.byValue)
+		for key, value := range indexed {
+			note(key, value)
+		}
+		if err == nil && len(indexed) < len(seen) {
+			t.Errorf("the index has %d rows, and %d were seen", len(indexed), len(seen))
+		}
 		var keys []string
 		var broken error
 		for row, err := range table.All(bound) {
@@ -103,6 +120,21 @@ func askOnAndOn(ctx context.Context, t *testing.T, table query.Rows[string, int6
 		}
 	}
 	return seen, answers
+}
+
+// byIndex reads a whole index, and checks that it has each key once, in the order of the values.
+func byIndex(ctx context.Context, t *testing.T, index query.IndexRows[string, int64, int64]) (map[string]int64, error) {
+	rows, last := map[string]int64{}, int64(0)
+	for row, err := range index.All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if _, twice := rows[row.Key]; twice || row.Value < last {
+			t.Errorf("the index has %v after %v", row, rows)
+		}
+		rows[row.Key], last = row.Value, row.Value
+	}
+	return rows, nil
 }
 
 // TestQueriesThroughKills asks four instances while three of them are killed again and again.
@@ -147,14 +179,22 @@ func TestQueriesThroughKills(t *testing.T) {
 		default:
 		}
 	}
+	final := map[string]int64{}
 	for key, r := range last {
 		want, err := topic.Of[string, int64]("values").ValueSerde().Decode(r.Value)
 		if err != nil {
 			t.Fatal(err)
 		}
+		final[key] = want
 		if got, _, err := table.Get(ctx, key, query.After("values", r.Partition, r.Offset)); got != want || err != nil {
 			t.Errorf("%s is %d, want %d: %v", key, got, want, err)
 		}
+	}
+	for _, index := range []query.IndexRows[string, int64, int64]{table.byValue, table.copyByValue} {
+		testkit.Until(t, "the index has the last values", func() bool {
+			rows, _ := byIndex(ctx, t, index)
+			return maps.Equal(rows, final)
+		})
 	}
 	stop()
 	working.Wait()
