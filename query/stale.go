@@ -55,7 +55,8 @@ const (
 	// patience is how long an instance may take to begin its response. The last holder of a task also gets as much time
 	// as the query has taken so far, so that a slow one succeeds on a retry.
 	patience = time.Second
-	// silence is how long an instance that has failed is asked only after the others.
+	// silence is how long a response may stall once it has begun, and how long an instance that has failed is then asked
+	// only after the others.
 	silence = 5 * time.Second
 )
 
@@ -108,8 +109,8 @@ func (s *source) openBestCopy(ctx context.Context, partition int32, w wanted, st
 			return rows, nil
 		case ctx.Err() != nil || !isRetriable(err):
 			return nil, cmp.Or(failed, err)
-		case errors.Is(err, ErrUnreachable) && !s.isSilent(h):
-			s.silent.Store(h, time.Now())
+		case errors.Is(err, ErrUnreachable):
+			s.noteSilent(h)
 		}
 		failed = cmp.Or(failed, err)
 	}
@@ -140,6 +141,12 @@ func (s *source) holders(partition int32) (all []holder, noOwner error) {
 	return append(slices.DeleteFunc(all, func(h holder) bool { return slices.Contains(silent, h) }), silent...), noOwner
 }
 
+func (s *source) noteSilent(h holder) {
+	if !s.isSilent(h) {
+		s.silent.Store(h, time.Now())
+	}
+}
+
 func (s *source) isSilent(h holder) bool {
 	since, ok := s.silent.Load(h)
 	return ok && time.Since(since.(time.Time)) < silence
@@ -148,7 +155,10 @@ func (s *source) isSilent(h holder) bool {
 // openCopy starts a scan of one partition at one holder. It gives up if that takes longer than limit.
 func (s *source) openCopy(ctx context.Context, h holder, partition int32, w wanted, limit time.Duration) (rows statestore.RawRows, age time.Duration, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(limit, func() { cancel(fmt.Errorf("%w: no response within %s", ErrUnreachable, limit.Round(time.Second))) })
+	timer := time.AfterFunc(limit, func() {
+		s.noteSilent(h)
+		cancel(ErrUnreachable)
+	})
 	q := s.newRequest()
 	q.Partitions, q.Span, q.Limit = []int32{partition}, w.span, w.limit
 	switch {
@@ -167,16 +177,23 @@ func (s *source) openCopy(ctx context.Context, h holder, partition int32, w want
 		cancel(nil)
 		return nil, 0, err
 	}
-	return &cancelingRows{rows, cancel}, age, nil
+	return &guardedRows{rows, timer, cancel}, age, nil
 }
 
-// cancelingRows release the context of their request when they are closed.
-type cancelingRows struct {
+// guardedRows end their request if it stalls, and when they are closed.
+type guardedRows struct {
 	statestore.RawRows
-	cancel context.CancelCauseFunc
+	stalled *time.Timer
+	cancel  context.CancelCauseFunc
 }
 
-func (r *cancelingRows) Close() error {
+func (r *guardedRows) Next() bool {
+	r.stalled.Reset(silence)
+	defer r.stalled.Stop()
+	return r.RawRows.Next()
+}
+
+func (r *guardedRows) Close() error {
 	defer r.cancel(nil)
 	return r.RawRows.Close()
 }

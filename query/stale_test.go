@@ -33,12 +33,18 @@ func TestStandbysRespondWhileTheOwnerHangs(t *testing.T) {
 	all = append(all, startFleet(t, cfg, cityOf, 1))
 	cfg.Engine.Queries = processor.Queries{Address: server.Listener.Addr().String()}
 	owner := startFleet(t, cfg, cityOf, 1)
-	var hangs atomic.Bool
+	var hangs, begun atomic.Bool
 	responses := query.Handler(owner.App)
 	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !hangs.Load() {
 			responses.ServeHTTP(w, r)
 			return
+		}
+		if r.URL.Path == "/peers/rows" && !begun.Swap(true) { // the first response hangs halfway
+			whole := httptest.NewRecorder()
+			responses.ServeHTTP(whole, r)
+			_, _ = w.Write(whole.Body.Next(whole.Body.Len() / 2))
+			_ = http.NewResponseController(w).Flush()
 		}
 		_, _ = io.Copy(io.Discard, r.Body) // else the server does not notice the end of the connection
 		<-r.Context().Done()

@@ -232,6 +232,16 @@ func indexBuild(t *testing.T, r Rig) {
 	if n, err := statestore.KeyValueCoreOf(s.core).Raw().About(); n != int64(len(s.committed)) || err != nil {
 		t.Errorf("the store counts %d rows, %v; want %d", n, err, len(s.committed))
 	}
+	// A program without the index changes a row that no sample has.
+	must(t, s.core.Close())
+	s.indexes = nil
+	s.start(statestore.Options{}, false)
+	s.put(key(rows-1), value(rows-1, 2))
+	s.commit()
+	must(t, s.core.Close())
+	x.Append, s.indexes = plain, []textIndex{x}
+	s.start(statestore.Options{}, false)
+	s.check(x, "", "99", statestore.Backward, func() {})
 	must(t, s.core.Close())
 	s.task.close(t)
 }
