@@ -11,13 +11,14 @@ import (
 	"testing"
 )
 
-// The go.sum of a program also lists the modules that the tests of its imports need.
-func TestAStreamingProgramLacksTheLibrariesForSchemas(t *testing.T) {
+// The go.sum of a program also lists the modules that the tests of its imports need. Every program has the libraries
+// that read Avro and ask a registry, because its console decodes the records of any topic.
+func TestAStreamingProgramLacksTheProtobufCompilerAndTheJSONValidator(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it may download modules")
 	}
 	streaming := sumsOf(t, "", "/agg", "/broker", "/cep", "/console", "/kstream", "/ktable", "/processor/testdriver", "/query", "/serde", "/topic", "/window")
-	for _, library := range []string{"twmb/avro", "franz-go/pkg/sr", "bufbuild/protocompile", "santhosh-tekuri/jsonschema"} {
+	for _, library := range []string{"bufbuild/protocompile", "santhosh-tekuri/jsonschema"} {
 		if strings.Contains(streaming, library) {
 			t.Errorf("the go.sum of a streaming program has %s", library)
 		}
