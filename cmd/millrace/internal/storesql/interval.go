@@ -15,8 +15,7 @@ import (
 // A nil end is open.
 type interval struct{ low, high driver.Value }
 
-func (i interval) open() bool  { return i.low == nil && i.high == nil }
-func (i interval) point() bool { return i.low != nil && i.high != nil && compare(i.low, i.high) == 0 }
+func (i interval) open() bool { return i.low == nil && i.high == nil }
 
 func (i interval) empty() bool { return i.low != nil && i.high != nil && compare(i.low, i.high) > 0 }
 

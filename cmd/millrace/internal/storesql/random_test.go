@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -308,7 +309,7 @@ func (g *generator) operand(c column) string {
 }
 
 func literal(text string) string {
-	if strings.ContainsAny(text, "\x00\xff") {
+	if strings.Contains(text, "\x00") || !utf8.ValidString(text) {
 		return fmt.Sprintf("(x'%x' || '')", text)
 	}
 	return "'" + strings.ReplaceAll(text, "'", "''") + "'"
