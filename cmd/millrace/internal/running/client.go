@@ -206,3 +206,16 @@ func lines(body io.Reader, each func(line []byte) error) error {
 		}
 	}
 }
+
+// events passes the name and data of every server-sent event of a response body to a callback.
+func events(body io.Reader, each func(name string, data []byte) error) error {
+	name := ""
+	return lines(body, func(line []byte) error {
+		if rest, ok := bytes.CutPrefix(line, []byte("event: ")); ok {
+			name = string(rest)
+		} else if data, ok := bytes.CutPrefix(line, []byte("data: ")); ok {
+			return each(name, data)
+		}
+		return nil
+	})
+}

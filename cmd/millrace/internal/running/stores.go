@@ -3,7 +3,6 @@
 package running
 
 import (
-	"bytes"
 	"context"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
@@ -232,14 +231,8 @@ func (c *Client) query(ctx context.Context, path string, values url.Values, watc
 
 // printEvents prints the rows of server-sent events.
 func (c *Client) printEvents(body io.Reader, w io.Writer) error {
-	event := ""
-	err := lines(body, func(line []byte) error {
-		if name, ok := bytes.CutPrefix(line, []byte("event: ")); ok {
-			event = string(name)
-			return nil
-		}
-		data, ok := bytes.CutPrefix(line, []byte("data: "))
-		if !ok || event == "begin" || event == "caught-up" {
+	err := events(body, func(event string, data []byte) error {
+		if event == "begin" || event == "caught-up" {
 			return nil
 		}
 		var r row

@@ -3,7 +3,6 @@
 package running
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json/jsontext"
@@ -65,15 +64,7 @@ func (c *Client) trace(ctx context.Context, keys []string, w io.Writer) error {
 		return err
 	}
 	defer body.Close()
-	name := ""
-	err = lines(body, func(line []byte) error {
-		if rest, ok := bytes.CutPrefix(line, []byte("event: ")); ok {
-			name = string(rest)
-		}
-		data, ok := bytes.CutPrefix(line, []byte("data: "))
-		if !ok {
-			return nil
-		}
+	err = events(body, func(name string, data []byte) error {
 		var e traceEvent
 		if err := json.Unmarshal(data, &e); err != nil {
 			return err
