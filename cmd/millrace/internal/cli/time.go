@@ -3,26 +3,16 @@
 package cli
 
 import (
-	"strconv"
 	"time"
+
+	"github.com/millrace/millrace/internal/app/timeflag"
 )
 
-// ParseTime parses a point in time: ms since the Unix epoch, RFC 3339, RFC 3339 without a zone (local time), a date
-// alone, or a negative duration relative to now ("-90m").
+// ParseTime is [timeflag.Parse] with a usage error.
 func ParseTime(s string, now time.Time) (time.Time, error) {
-	if ms, err := strconv.ParseInt(s, 10, 64); err == nil && ms >= 0 {
-		return time.UnixMilli(ms), nil
+	t, err := timeflag.Parse(s, now)
+	if err != nil {
+		return t, Usagef("%v", err)
 	}
-	if d, err := time.ParseDuration(s); err == nil && d <= 0 {
-		return now.Add(d), nil
-	}
-	if t, err := time.Parse(time.RFC3339Nano, s); err == nil {
-		return t, nil
-	}
-	for _, layout := range []string{"2006-01-02T15:04:05.999", "2006-01-02T15:04", "2006-01-02 15:04:05.999", "2006-01-02"} {
-		if t, err := time.ParseInLocation(layout, s, time.Local); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, Usagef("%q is not a time: want ms since the epoch, 2006-01-02T15:04:05Z, 2006-01-02, or -90m", s)
+	return t, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/cmd/millrace/internal/running"
+	"github.com/millrace/millrace/internal/app/statusline"
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 )
 
@@ -49,7 +50,7 @@ The exit code is 1 if there is a current problem. Past problems are reported too
 				}
 				watched = before.Instances[0].Application
 			}
-			samples, err := watchGroup(cmd.Context(), f, watched, watch, cli.NewProgress(cmd.ErrOrStderr()))
+			samples, err := watchGroup(cmd.Context(), f, watched, watch, statusline.New(cmd.ErrOrStderr()))
 			if err != nil {
 				return err
 			}
@@ -107,7 +108,7 @@ func write(w io.Writer, group string, samples []sample, findings []Finding) erro
 
 // watchGroup samples a group's state every second, for minWatch. It keeps sampling while a lagging partition has not
 // yet had a commit. The parameter longest limits the total time.
-func watchGroup(ctx context.Context, f *cli.Flags, group string, longest time.Duration, progress *cli.Progress) ([]sample, error) {
+func watchGroup(ctx context.Context, f *cli.Flags, group string, longest time.Duration, progress *statusline.Line) ([]sample, error) {
 	cl, err := f.Client(ctx)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/app/statusline"
 	"github.com/millrace/millrace/internal/kafka/admin/replicas"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
@@ -25,7 +26,7 @@ var pollBackoff = backoff.Exponential{First: 25 * time.Millisecond, Max: time.Se
 // await waits until none of the selected partitions is moving, and until the cluster shows the result of the moves in
 // started. It returns the cluster's state at that time.
 func (s *session) await(ctx context.Context, sel selection, started []move) (*replicas.State, error) {
-	line := cli.NewProgress(s.notes)
+	line := statusline.New(s.notes)
 	defer line.Clear()
 	lastMoving, logged := time.Now(), time.Now()
 	for try := 1; ; try++ {
@@ -40,7 +41,7 @@ func (s *session) await(ctx context.Context, sel selection, started []move) (*re
 			s.throttleReturned(ctx, state)
 			text := progress(state, moving)
 			line.Show("%s", text)
-			if lastMoving = time.Now(); !cli.IsTerminal(s.notes) && time.Since(logged) >= logEvery {
+			if lastMoving = time.Now(); !statusline.IsTerminal(s.notes) && time.Since(logged) >= logEvery {
 				s.notef("%s", text)
 				logged = lastMoving
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/connect"
 )
 
-// A statusLine is the last line of a terminal, such as a cli.Progress.
+// A statusLine is the last line of a terminal, such as a statusline.Line.
 type statusLine interface {
 	Show(format string, args ...any)
 	Clear()

@@ -20,13 +20,14 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/internal/app/monitor"
+	"github.com/millrace/millrace/internal/app/statusline"
 	"github.com/millrace/millrace/internal/kafka/gaps"
 )
 
 // run runs the pipeline until it finishes or ctx ends. With --show-offsets or --reset-offsets, it only shows or resets
 // the offsets.
 func (p *pipeline) run(ctx context.Context, s *session) (err error) {
-	terminal, bar := cli.IsTerminal(s.notes), &progress{w: s.notes, line: cli.NewProgress(s.notes)}
+	terminal, bar := statusline.IsTerminal(s.notes), &progress{w: s.notes, line: statusline.New(s.notes)}
 	s.notes = bar
 	log := s.logger()
 	cfg := connect.Config{Plugins: p.with(topicSource{p, s.flags, s.untilEnd}), Connectors: p.connectors(), Logger: log}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/app/statusline"
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/internal/kafka/decompress"
 )
@@ -150,9 +151,9 @@ func consume(ctx context.Context, f *cli.Flags, topics []string, c *consumeFlags
 		return err
 	}
 	defer cl.CloseAllowingRebalance()
-	p := &printer{c: c, cl: cl, track: track, out: bufio.NewWriterSize(out, 64<<10), progress: cli.NewProgress(errs)}
-	if cli.IsTerminal(out) {
-		p.progress = cli.NewProgress(nil) // the printed records already show progress
+	p := &printer{c: c, cl: cl, track: track, out: bufio.NewWriterSize(out, 64<<10), progress: statusline.New(errs)}
+	if statusline.IsTerminal(out) {
+		p.progress = statusline.New(nil) // the printed records already show progress
 	}
 	if c.schemas == nil && c.value == nil && !f.JSON {
 		p.hints = errs
@@ -182,7 +183,7 @@ type printer struct {
 	cl       *decompress.Consumer
 	track    *tracker
 	out      *bufio.Writer
-	progress *cli.Progress
+	progress *statusline.Line
 	hints    io.Writer // receives the hint about --registry; nil once it is printed, or if it is not needed
 
 	printed int64

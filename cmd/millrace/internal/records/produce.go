@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/app/statusline"
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 )
 
@@ -98,7 +99,7 @@ func sendLines(cmd *cobra.Command, f *cli.Flags, topic string, in *input, how *c
 	if !cmd.Flags().Changed("batch-bytes") {
 		batchBytes.Store(max(how.BatchBytes, topicLimit(cmd.Context(), cl, topic, f.Timeout)))
 	}
-	p := &producer{cl: cl, batchBytes: int(batchBytes.Load()), rate: rate, timeout: f.Timeout, progress: cli.NewProgress(cmd.ErrOrStderr())}
+	p := &producer{cl: cl, batchBytes: int(batchBytes.Load()), rate: rate, timeout: f.Timeout, progress: statusline.New(cmd.ErrOrStderr())}
 	lines := in.open(cmd.InOrStdin())
 	defer lines.close()
 	err = p.run(cmd.Context(), lines)
@@ -128,7 +129,7 @@ type producer struct {
 	batchBytes int
 	rate       float64
 	timeout    time.Duration // of a record
-	progress   *cli.Progress
+	progress   *statusline.Line
 
 	mu    sync.Mutex
 	acked int64

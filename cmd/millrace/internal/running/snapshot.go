@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/app/statusline"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
@@ -52,7 +53,7 @@ With an older snapshot, the state is rebuilt from scratch.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := &snapshot{
 				c: c, app: args[0], done: map[string]copied{}, failed: map[string]error{},
-				progress: cli.NewProgress(cmd.ErrOrStderr()),
+				progress: statusline.New(cmd.ErrOrStderr()),
 			}
 			report, err := s.run(cmd.Context(), args[1])
 			s.progress.Clear()
@@ -77,7 +78,7 @@ type snapshot struct {
 	app      string
 	client   *http.Client
 	dir      *snapshotDir
-	progress *cli.Progress
+	progress *statusline.Line
 
 	all       []string          // the tasks that have stores
 	done      map[string]copied // by task

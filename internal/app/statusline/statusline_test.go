@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cli_test
+package statusline_test
 
 import (
 	"os"
 	"testing"
 
-	"github.com/millrace/millrace/cmd/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/app/statusline"
 )
 
 func TestTheNullDeviceIsNoTerminal(t *testing.T) {
@@ -15,7 +15,7 @@ func TestTheNullDeviceIsNoTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if cli.IsTerminal(f) {
+	if statusline.IsTerminal(f) {
 		t.Errorf("IsTerminal(%s) = true", os.DevNull)
 	}
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+// Package statusline shows the progress of long work in a terminal.
+package statusline
 
 import (
 	"fmt"
@@ -11,18 +12,18 @@ import (
 	"golang.org/x/term"
 )
 
-// A Progress is one terminal line that shows the progress of a long command. It is not safe for concurrent use.
-type Progress struct {
+// A Line is one terminal line that shows the progress of long work. It is not safe for concurrent use.
+type Line struct {
 	w     io.Writer // nil: not a terminal
 	next  time.Time
 	shown bool
 }
 
-const progressEvery = 250 * time.Millisecond
+const interval = 250 * time.Millisecond
 
-// NewProgress returns a progress line on w. It prints nothing if w is not a terminal.
-func NewProgress(w io.Writer) *Progress {
-	p := &Progress{next: time.Now().Add(progressEvery)}
+// New returns a progress line on w. It prints nothing if w is not a terminal.
+func New(w io.Writer) *Line {
+	p := &Line{next: time.Now().Add(interval)}
 	if IsTerminal(w) {
 		p.w = w
 	}
@@ -36,18 +37,18 @@ func IsTerminal(v any) bool {
 }
 
 // Show writes the line, a few times a second at most.
-func (p *Progress) Show(format string, args ...any) {
+func (p *Line) Show(format string, args ...any) {
 	if p.w == nil {
 		return
 	}
 	if now := time.Now(); now.After(p.next) {
 		fmt.Fprintf(p.w, "\r\x1b[K"+format, args...)
-		p.next, p.shown = now.Add(progressEvery), true
+		p.next, p.shown = now.Add(interval), true
 	}
 }
 
 // Clear removes the line.
-func (p *Progress) Clear() {
+func (p *Line) Clear() {
 	if p.shown {
 		fmt.Fprint(p.w, "\r\x1b[K")
 		p.shown = false
