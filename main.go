@@ -83,11 +83,24 @@ func MainWith(t *processor.Topology, cfg Config) {
 	defer gctune.Tune()()
 	defer malloc.Tune()()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := Run(ctx, t, s.Config)
+	err := s.run(ctx, t)
 	stop()
 	if err != nil {
 		exit(name, err, 1)
 	}
+}
+
+// run runs t in the mode that the flags select.
+func (s *settings) run(ctx context.Context, t *processor.Topology) error {
+	switch end, bounded := s.end.get(); {
+	case s.trial.wanted():
+		return s.runTrial(ctx, t)
+	case s.files.wanted():
+		return s.runFiles(ctx, t)
+	case bounded:
+		return s.runToEnd(ctx, t, s.Config, end)
+	}
+	return Run(ctx, t, s.Config)
 }
 
 // parsed holds the values that ParseFlags has read.

@@ -30,6 +30,10 @@ type settings struct {
 	logFormat string
 	describe  describeFlag
 	version   bool
+	end       endFlags
+	files     fileFlags
+	trial     trialFlags
+	given     flagValues
 }
 
 // flags defines the flags, with the current values of s as their defaults.
@@ -78,6 +82,10 @@ func (s *settings) flags() *flag.FlagSet {
 	f.Var((*count)(&e.Standbys), "standbys", "`number` of standby replicas of each stateful task, for fast failover (default 0)")
 	f.StringVar(&e.Rack, "rack", e.Rack, "`name` of this instance's rack or zone; standby replicas are placed in other racks")
 	f.Var((*names)(&e.TakeOverWithout), "take-over-without", "comma-separated internal `topics` to ignore when taking over a Kafka Streams application")
+
+	s.end.define(f)
+	s.files.define(f)
+	s.trial.define(f)
 
 	f.StringVar(&s.logLevel, "log-level", "", "`level` of the log: debug, info, warn or error (default info)")
 	f.StringVar(&s.logFormat, "log-format", "", "`format` of the log: text or json")
@@ -241,8 +249,8 @@ func (s *span) Set(text string) error {
 // defaults matches the default that a help text states.
 var defaults = regexp.MustCompile(` \(default [^)]*\)`)
 
-// flagValues maps flag names to the texts given on the command line or in the environment.
-type flagValues map[string]string
+// flagValues maps flag names to the texts given on the command line, in their order, or else in the environment.
+type flagValues map[string][]string
 
 // withoutEnv lists the flags that have no environment variable.
 var withoutEnv = map[string]bool{"describe": true, "version": true}
@@ -261,11 +269,11 @@ func (s *settings) recordFlags(fs *flag.FlagSet, env func(string) string) (flagV
 				if err := f.Value.Set(text); err != nil {
 					errs = append(errs, fmt.Errorf("$%s=%s: %w", name, text, err))
 				}
-				values[f.Name] = text
+				values[f.Name] = []string{text}
 			}
 		}
 		if fs.Lookup(f.Name) == nil {
-			fs.Var(&recordedFlag{f.Value, f.Name, values}, f.Name, usage)
+			fs.Var(&recordedFlag{Value: f.Value, name: f.Name, values: values}, f.Name, usage)
 			if slices.Contains([]string{"0", "0s", "false"}, f.DefValue) { // the help text states the real default
 				fs.Lookup(f.Name).DefValue = ""
 			} else if f.DefValue != "" { // the program has set a default, which replaces the one in the help text
@@ -279,11 +287,14 @@ func (s *settings) recordFlags(fs *flag.FlagSet, env func(string) string) (flagV
 // applyFlags sets the fields of s to the recorded values.
 func (s *settings) applyFlags(values flagValues) error {
 	f := s.flags()
-	for name, text := range values {
-		if err := f.Set(name, text); err != nil {
-			return fmt.Errorf("--%s %s: %w", name, text, err)
+	for name, texts := range values {
+		for _, text := range texts {
+			if err := f.Set(name, text); err != nil {
+				return fmt.Errorf("--%s %s: %w", name, text, err)
+			}
 		}
 	}
+	s.given = values
 	return s.finish()
 }
 
@@ -292,12 +303,14 @@ type recordedFlag struct {
 	flag.Value
 	name   string
 	values flagValues
+	texts  []string // from the command line
 }
 
 func (f *recordedFlag) Set(text string) error {
 	err := f.Value.Set(text)
 	if err == nil {
-		f.values[f.name] = text
+		f.texts = append(f.texts, text)
+		f.values[f.name] = f.texts
 	}
 	return err
 }

@@ -100,6 +100,10 @@ type Config struct {
 	// and do not advance stream time. Without it, a single record from the future is harmless, but several in a row
 	// advance stream time, and windows then drop current records as late. Default: no limit.
 	MaxAhead time.Duration
+	// End bounds the input, for a backfill or a batch job: see [App.AwaitEnd]. All instances need the same End. Default:
+	// the application reads new records for as long as it runs.
+	End *End
+
 	// SkipDeletedInput continues with a warning if records of a source topic were deleted before the application read
 	// them. The source resumes where it would start without offsets: at the oldest record, unless it has another
 	// option. Default: the application fails with [ErrInputDeleted], because its results would lack those records.
