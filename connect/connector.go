@@ -54,6 +54,13 @@ type SourceConnector interface {
 	Read(ctx context.Context, task *Task, out Output) error
 }
 
+// A Follower is a [SourceConnector] that may never be exhausted, such as a followed file or a database's log. A program
+// that runs to the end of its input first waits until all other attached sources are exhausted.
+type Follower interface {
+	// Follows reports whether Read keeps waiting for new data.
+	Follows() bool
+}
+
 // An Output receives the records of a source. Only the goroutine that runs Read may use it. If one of its methods
 // returns an error, Read must return.
 type Output interface {

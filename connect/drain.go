@@ -17,13 +17,24 @@ import (
 // are in their topics at that moment. If a task fails, Drain returns the task's error at once. The worker still retries
 // the task.
 func (w *Worker) Drain(ctx context.Context) error {
-	if err := w.await(ctx, func(all []Status) (bool, error) {
-		return !slices.ContainsFunc(all, func(s Status) bool {
-			return s.Kind == KindSource && s.State == Running && slices.ContainsFunc(s.Tasks, func(t TaskStatus) bool { return !t.Finished || t.State != Running })
-		}), nil
-	}); err != nil {
+	if err := w.awaitSources(ctx, nil); err != nil {
 		return err
 	}
+	return w.flushSinks(ctx)
+}
+
+// awaitSources waits until all sources are exhausted, except for the named ones.
+func (w *Worker) awaitSources(ctx context.Context, except []string) error {
+	reads := func(t TaskStatus) bool { return !t.Finished || t.State != Running }
+	return w.await(ctx, func(all []Status) (bool, error) {
+		return !slices.ContainsFunc(all, func(s Status) bool {
+			return s.Kind == KindSource && s.State == Running && !slices.Contains(except, s.Name) && slices.ContainsFunc(s.Tasks, reads)
+		}), nil
+	})
+}
+
+// flushSinks waits until all sinks have flushed the records that are in their topics now.
+func (w *Worker) flushSinks(ctx context.Context) error {
 	w.draining.Add(1)
 	defer w.draining.Add(-1)
 	for _, d := range w.catalog.all() {
@@ -92,6 +103,23 @@ func (w *Worker) drainSink(ctx context.Context, d *definition) error {
 			return max(next, ranges[p].Start) < ends[p].Offset && (begun || c.sink.Reset == "earliest")
 		}), err
 	})
+}
+
+// awaitMarkers waits until the open transactions of topics have ended. The broker writes a transaction's markers after
+// it responds to the commit.
+func (w *Worker) awaitMarkers(ctx context.Context, names []string) error {
+	topics, err := w.cluster.Topics(ctx, names...)
+	if err != nil {
+		return err
+	}
+	var parts []kafkaio.Partition
+	for name, t := range topics {
+		for n := range t.Partitions {
+			parts = append(parts, kafkaio.Partition{Topic: name, Num: n})
+		}
+	}
+	_, err = w.settled(ctx, parts)
+	return err
 }
 
 // settled returns the end offsets that the partitions have when it is called, after waiting for their open transactions

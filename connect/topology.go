@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
@@ -17,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 	"github.com/millrace/millrace/topic"
@@ -118,11 +120,64 @@ func (a *attached) Run(ctx context.Context, cluster kafkaio.Config, instance str
 		return err
 	}
 	a.worker.Store(w)
+	defer a.worker.CompareAndSwap(w, nil) // the topology may be started again
 	select {
 	case <-ctx.Done():
 	case <-w.Done():
 	}
 	return w.Close()
+}
+
+// running waits until Run has started its worker.
+func (a *attached) running(ctx context.Context) (*Worker, error) {
+	for {
+		if w := a.worker.Load(); w != nil {
+			return w, nil
+		}
+		if err := backoff.Sleep(ctx, 10*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// AwaitSources waits until the sources that are no [Follower] are exhausted, and their records are readable.
+func (a *attached) AwaitSources(ctx context.Context) error {
+	var followers, awaited, topics []string
+	for _, d := range a.fixed {
+		c, err := d.build()
+		if err != nil {
+			return err
+		}
+		if f, ok := c.Source.(Follower); ok && f.Follows() {
+			followers = append(followers, d.name)
+		} else if c.Source != nil {
+			awaited, topics = append(awaited, d.name), append(topics, c.Topic)
+		}
+	}
+	if len(awaited) == 0 {
+		return nil
+	}
+	w, err := a.running(ctx)
+	if err != nil {
+		return err
+	}
+	w.log.Info("waiting until the sources are exhausted", "connectors", awaited)
+	if err := w.awaitSources(ctx, followers); err != nil {
+		return err
+	}
+	return w.awaitMarkers(ctx, topics)
+}
+
+// FlushSinks waits until the sinks have written the records that their topics hold now.
+func (a *attached) FlushSinks(ctx context.Context) error {
+	if !slices.ContainsFunc(a.fixed, func(d *definition) bool { return d.plugin.Kind() == KindSink }) {
+		return nil
+	}
+	w, err := a.running(ctx)
+	if err != nil {
+		return err
+	}
+	return w.flushSinks(ctx)
 }
 
 // serdes is the [Converter] of a typed topic.

@@ -22,6 +22,12 @@ type connectors interface {
 	CreateTopics(ctx context.Context, cluster kafkaio.Cluster) error
 	// Run runs the connectors. It returns when ctx has ended and they have stopped, or when running them fails.
 	Run(ctx context.Context, cluster kafkaio.Config, instance string, atLeastOnce bool, log *slog.Logger) error
+	// AwaitSources waits until every source that ends by itself has delivered all its input, on whichever instance it
+	// runs. It may be called before Run. It returns the error of a failed task.
+	AwaitSources(ctx context.Context) error
+	// FlushSinks waits until the sinks have written all records that their topics hold now. It may be called before
+	// Run. It returns the error of a failed task.
+	FlushSinks(ctx context.Context) error
 }
 
 // runConnectors runs the connectors as long as the application runs. If their Run fails, the application fails.

@@ -40,6 +40,9 @@ type streamSource struct {
 // MaxTasks is 1, as in Kafka Connect.
 func (streamSource) MaxTasks() int { return 1 }
 
+// Follows implements [connect.Follower].
+func (streamSource) Follows() bool { return true }
+
 // Read implements [connect.SourceConnector].
 func (s streamSource) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	source, err := connect.Complete(Source{Path: s.File, Format: formats.Lines, Reading: Reading{Encoding: s.Encoding, Replaced: s.Replaced, BlankLines: true}, Follow: true})

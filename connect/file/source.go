@@ -45,6 +45,9 @@ func (s Source) Check() error {
 	return formats.Check(s.Format, s.Reading)
 }
 
+// Follows implements [connect.Follower].
+func (s Source) Follows() bool { return s.Follow }
+
 // Read implements [connect.SourceConnector].
 func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	if s.Path == stdinPath {

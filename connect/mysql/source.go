@@ -79,6 +79,9 @@ func (s Source) Check() error {
 	return errors.Join(errs...)
 }
 
+// Follows implements [connect.Follower].
+func (Source) Follows() bool { return true }
+
 // Read sends the pending snapshots, and then changes until ctx ends.
 func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	s, err := connect.Complete(s)

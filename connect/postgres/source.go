@@ -102,6 +102,9 @@ func (Source) MaxTasks() int { return 1 }
 // slot. A dry run therefore calls [Source.Preview] instead of Read.
 func (Source) Consumes() bool { return true }
 
+// Follows implements [connect.Follower].
+func (Source) Follows() bool { return true }
+
 // Read sends snapshots and changes until ctx ends.
 func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	return s.with(ctx, task, out, (*capture).run)

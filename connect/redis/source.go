@@ -53,6 +53,9 @@ type reader struct {
 	value   []byte
 }
 
+// Follows implements [connect.Follower].
+func (Source) Follows() bool { return true }
+
 // Read follows the task's streams until ctx ends.
 func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) (err error) {
 	if s, err = connect.Complete(s); err != nil {

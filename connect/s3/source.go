@@ -55,6 +55,9 @@ type scan struct {
 	archived map[string]string
 }
 
+// Follows implements [connect.Follower].
+func (s Source) Follows() bool { return s.Follow }
+
 // Read implements [connect.SourceConnector].
 func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	b, err := s.connect()

@@ -82,6 +82,9 @@ type poller struct {
 	fields finder
 }
 
+// Follows implements [connect.Follower].
+func (p Poll) Follows() bool { return !p.Once }
+
 // Read implements [connect.SourceConnector].
 func (p Poll) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	base, err := httpclient.ParseURL(p.URL)

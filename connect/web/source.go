@@ -84,6 +84,9 @@ func (s Source) address() (string, error) {
 	return net.JoinHostPort(cmp.Or(host, "127.0.0.1"), port), nil
 }
 
+// Follows implements [connect.Follower].
+func (Source) Follows() bool { return true }
+
 // Read implements [connect.SourceConnector].
 func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output) error {
 	listener, err := s.listen(ctx, task.Log)
