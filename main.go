@@ -37,6 +37,10 @@ const closeBound = 30 * time.Second
 //	--metrics HOST:PORT      serve /metrics, /healthz and /readyz
 //	--http HOST:PORT         the address of the console and of queries (default: 127.0.0.1:8092)
 //	--describe[=FORMAT]      print the topology as text, mermaid, dot or json, and exit
+//	--until-end, --until T   read the inputs to their present end, or to an event time, and exit
+//	--finish                 also close all windows before the exit
+//	--input TOPIC=PATH       run over files instead of topics; see also --output
+//	--trial                  compare this version's results with those of the deployed one
 //	--memory-limit SIZE      memory for state and buffered records, such as 2G (default: 512M);
 //	                         it also bounds the Go heap, unless GOMEMLIMIT is set
 //
@@ -196,8 +200,13 @@ func (s *size) Set(text string) error {
 	return nil
 }
 
-// Run starts t and blocks until it fails or ctx ends. It then shuts down gracefully within 30 seconds.
+// Run starts t and blocks until it fails or ctx ends. It then shuts down gracefully within 30 seconds. With
+// cfg.Engine.End, it is [RunToEnd].
 func Run(ctx context.Context, t *processor.Topology, cfg Config) error {
+	if end := cfg.Engine.End; end != nil {
+		_, err := RunToEnd(ctx, t, cfg, *end)
+		return err
+	}
 	i, err := Start(ctx, t, cfg)
 	if err != nil {
 		return err

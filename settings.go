@@ -83,7 +83,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.StringVar(&e.Rack, "rack", e.Rack, "`name` of this instance's rack or zone; standby replicas are placed in other racks")
 	f.Var((*names)(&e.TakeOverWithout), "take-over-without", "comma-separated internal `topics` to ignore when taking over a Kafka Streams application")
 
-	s.end.define(f)
+	s.end.define(f, e.End)
 	s.files.define(f)
 	s.trial.define(f)
 
@@ -133,6 +133,7 @@ func (f *guaranteeFlag) Set(name string) error {
 // finish derives the settings that depend on several flags, and validates them.
 func (s *settings) finish() error {
 	s.Brokers = clientconfig.Addresses(s.brokers)
+	s.Engine.End = nil // s.end has it
 	if s.httpOrFree {
 		s.HTTP = defaultHTTP
 	}

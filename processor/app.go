@@ -42,7 +42,7 @@ func Start(ctx context.Context, t *Topology, cfg Config) (*App, error) {
 	config.Peers = peer.Client{App: p.App, Token: cfg.Queries.Token, TLS: cfg.Queries.TLS != nil, HTTP: cfg.Queries.client()}
 	attached, _ := graph.Connectors.(connectors)
 	if attached != nil {
-		config.Provide = attached.CreateTopics
+		config.Provide, config.Filled = attached.CreateTopics, attached.AwaitSources
 	}
 	running, err := engine.Start(ctx, p, config)
 	if err != nil {

@@ -44,6 +44,9 @@ func (c Config) engine() engine.Config {
 		Standbys: c.Standbys, Rack: c.Rack, Warmups: c.Warmups, AcceptableLag: c.AcceptableLag,
 		Log: c.Logger, TakeOverWithout: slices.Clone(c.TakeOverWithout),
 	}
+	if c.End != nil {
+		config.End = c.End.goal()
+	}
 	if c.Listener != nil {
 		config.Listener = func(s engine.State) { c.Listener(State(s)) }
 	}

@@ -33,20 +33,28 @@ type connectors interface {
 // runConnectors runs the connectors as long as the application runs. If their Run fails, the application fails.
 func (a *App) runConnectors(cfg Config) {
 	instance.Of(a).Go(func(ctx context.Context) {
-		ctx, stop := context.WithCancel(ctx)
-		var watching sync.WaitGroup
-		defer watching.Wait()
+		ctx, stop := a.whileRunning(ctx)
 		defer stop()
-		watching.Go(func() {
-			select {
-			case <-a.Done():
-				stop()
-			case <-ctx.Done():
-			}
-		})
 		log := cmp.Or(cfg.Logger, slog.Default())
 		if err := a.connectors.Run(ctx, cfg.kafka(), a.engine.Instance(), cfg.Guarantee == AtLeastOnce, log); err != nil && ctx.Err() == nil {
 			a.engine.Fail(fmt.Errorf("connectors: %w", err))
 		}
 	})
+}
+
+// whileRunning returns a context that also ends when the App is done. The caller must call stop.
+func (a *App) whileRunning(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		select {
+		case <-a.Done():
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watching.Wait()
+	}
 }

@@ -4,6 +4,7 @@ package processor
 
 import (
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/takeover"
 	"github.com/millrace/millrace/internal/engine/task"
@@ -26,6 +27,9 @@ var ErrInputDeleted = engine.ErrInputDeleted
 // ErrExpiredResult reports that a result is older than the retention of its topic, on a cluster that would delete it at
 // once. See Config.WriteExpiredResults.
 var ErrExpiredResult = task.ErrExpiredResult
+
+// ErrFinished reports input for an application that has finished: see End.Finish.
+var ErrFinished = ending.ErrFinished
 
 // ErrOffsetsLost reports that the application has state but its group has lost its committed offsets, and that the
 // state was written by a release that did not record the offsets with it.

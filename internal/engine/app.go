@@ -66,6 +66,7 @@ type App struct {
 	// Background checks.
 	prober      prober
 	watermarker watermarker
+	ender       *ender // nil: the input has no end
 	failover    failover
 	stalls      stallDetector
 
@@ -161,6 +162,9 @@ func newApp(p *plan.Plan, cfg Config) *App {
 	a.watcher = watcher{app: a, wake: make(chan struct{}, 1), missing: map[string]int{}}
 	a.prober = prober{app: a}
 	a.watermarker = watermarker{app: a, wantsRound: make(chan struct{}, 1)}
+	if cfg.End != nil {
+		a.ender = newEnder(e)
+	}
 	a.failover = failover{app: a, reassigned: make(chan struct{}, 1)}
 	a.stalls = stallDetector{app: a}
 	a.parts = partRegistry{app: a}

@@ -33,6 +33,11 @@ func (a *App) connect(ctx context.Context) error {
 	if err := a.setup.run(ctx); err != nil {
 		return err
 	}
+	if a.ender != nil {
+		if err := a.ender.begin(ctx); err != nil {
+			return err
+		}
+	}
 	a.keys.findGroups()
 	a.memory.configureBackend()
 	a.memory.ordering.Store(a.memory.spaceFor(a.topics.Load()))

@@ -195,6 +195,7 @@ func (w *worker) apply(c *commit, p commitPart, now time.Time) error {
 	if err != nil {
 		return err
 	}
+	w.app.ender.count(p.frozen.Tally)
 	t.activity.committed(t.touched)
 	t.stores.NotePosition()
 	for part, in := range t.inputs() {

@@ -24,6 +24,9 @@ var defaultCommitPolicy = commitpacing.Policy{Interval: 200 * time.Millisecond, 
 // maxFetchPeriod bounds the time that records wait at the broker in a steady flow.
 const maxFetchPeriod = 100 * time.Millisecond
 
+// endCommitInterval is the time between the commits of an idle worker while a run to an end waits for them.
+const endCommitInterval = 25 * time.Millisecond
+
 // commitPolicy returns the policy for a Config whose defaults are not set yet.
 func (c *Config) commitPolicy() commitpacing.Policy {
 	interval := c.CommitInterval
@@ -56,7 +59,15 @@ func (w *worker) commitDue(now time.Time, idle bool) time.Time {
 		work.Complete = w.out.txn != nil && len(w.coalescing) == 0 &&
 			!slices.ContainsFunc(w.calling, func(t *assignedTask) bool { return t.task.Busy() })
 	}
-	return w.pacer.Due(work)
+	due := w.pacer.Due(work)
+	if idle && w.app.ender != nil {
+		for _, t := range w.active {
+			if soon := t.frozenAt.Add(endCommitInterval); t.touched && t.task.EndAwaitsCommit() && soon.Before(due) {
+				due = soon
+			}
+		}
+	}
+	return due
 }
 
 // planVisibility sets the stream time from which somebody can see the task's next commit, even if the task writes no

@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"github.com/millrace/millrace/internal/engine/commitpacing"
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/peer"
 	"github.com/millrace/millrace/internal/engine/task"
@@ -86,6 +87,12 @@ type Config struct {
 	// MaxAhead is how far a record's timestamp may be ahead of the wall clock. A record beyond that is handled by the
 	// policy for decoding errors. Default: no limit.
 	MaxAhead time.Duration
+
+	// End bounds the input: see [App.AwaitEnd]. Default: the input has no end.
+	End *ending.Goal
+	// Filled waits until the components that fill source topics have done so. It is called before the ends of the
+	// inputs are read. Default: none.
+	Filled func(context.Context) error
 
 	// SkipDeletedInput skips input that was deleted before it was read, instead of failing with ErrInputDeleted.
 	SkipDeletedInput bool
@@ -167,6 +174,9 @@ func (c Config) withDefaults() Config {
 	setDefault(&c.CloseTimeout, 30*time.Second)
 	setDefault(&c.Warmups, 2)
 	setDefault(&c.AcceptableLag, 10_000)
+	if c.End != nil {
+		c.SourceIdleness = 0 // an input that has ended is not idle
+	}
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
@@ -235,6 +245,9 @@ func (c *Config) check() error {
 	}
 	if strings.ContainsFunc(c.Rack, func(r rune) bool { return !unicode.IsPrint(r) }) || len(c.Rack) > maxRack {
 		errs = append(errs, fmt.Errorf("the rack %q is invalid: it must be printable characters, at most %d bytes", c.Rack, maxRack))
+	}
+	if c.End != nil && c.End.Time < 0 {
+		errs = append(errs, errors.New("End.Time is before 1970"))
 	}
 	if c.Replication < -1 {
 		errs = append(errs, fmt.Errorf("Replication is %d", c.Replication))

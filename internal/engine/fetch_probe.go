@@ -102,7 +102,7 @@ func (p *prober) idleInputs() []idleInput {
 		if t.phase != running {
 			continue
 		}
-		needsIdleness := len(t.inputs()) > 1 || t.feedsWatermarks || t.needsWatermarks || a.cfg.SourceIdleness > 0
+		needsIdleness := len(t.inputs()) > 1 || t.feedsWatermarks || t.needsWatermarks || a.cfg.SourceIdleness > 0 || a.ender != nil
 		for part, in := range t.inputs() {
 			at := in.fetched.Load()
 			if !needsIdleness && at >= in.end.Load() {

@@ -30,6 +30,7 @@ type dropLog struct {
 	counts    map[string]*recordCount // by sub-topology
 	mu        sync.Mutex
 	operators map[task.Drop]*pendingDrops
+	total     map[task.Drop]int64 // since the start, failed records included
 }
 
 // A recordCount counts the records that the tasks of a sub-topology have processed on this instance.
@@ -39,7 +40,7 @@ type recordCount struct {
 }
 
 func newDropLog(p *plan.Plan) *dropLog {
-	l := &dropLog{counts: map[string]*recordCount{}, operators: map[task.Drop]*pendingDrops{}}
+	l := &dropLog{counts: map[string]*recordCount{}, operators: map[task.Drop]*pendingDrops{}, total: map[task.Drop]int64{}}
 	for _, sub := range p.Subs {
 		l.counts[sub.Name] = &recordCount{}
 	}
@@ -61,7 +62,7 @@ func (l *dropLog) note(t *assignedTask) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t.task.Drops().Unreported(func(d task.Drop, records int64, late *task.Lateness) {
-		if d.Failed() {
+		if l.total[d] += records; d.Failed() {
 			return
 		}
 		u := l.operators[d]

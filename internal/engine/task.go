@@ -16,14 +16,14 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// A phase is a stage in the life of an assignedTask. It only advances, and can skip to ending.
+// A phase is a stage in the life of an assignedTask. It only advances, and can skip to releasing.
 type phase int
 
 const (
 	waiting   phase = iota // it waits for the rest of its partitions
 	restoring              // its stores are being opened and restored
 	running                // its worker runs it
-	ending                 // it is being released or dropped
+	releasing              // it is being released or dropped
 )
 
 // An assignedTask is one run of a task on this instance, from the assignment of its first partition until its stores

@@ -38,7 +38,7 @@ func (ts *taskStarter) start(t *assignedTask, before chan struct{}) {
 	}
 	err = a.setup.explain(t.ctx, err)
 	a.mu.Lock()
-	stopped := t.phase == ending
+	stopped := t.phase == releasing
 	if err == nil && !stopped {
 		t.phase, t.handedOver = running, true
 		a.tasks.logStarted(t)
@@ -57,7 +57,7 @@ func (ts *taskStarter) start(t *assignedTask, before chan struct{}) {
 		fails = false
 	}
 	a.mu.Lock()
-	t.phase = ending
+	t.phase = releasing
 	a.mu.Unlock()
 	close(t.released)
 	t.close()
@@ -118,7 +118,7 @@ func (ts *taskStarter) prepare(t *assignedTask, before chan struct{}) error {
 	if err := ts.openStores(t); err != nil {
 		return err
 	}
-	t.task, err = task.New(task.Config{
+	cfg := task.Config{
 		App: a.plan.App, Sub: t.sub, Partition: t.id.Partition, Matches: t.matches(), Stores: t.stores.Cores(), Out: taskOutputs{a, t},
 		Backlogs: ts.backlogsOf(t), Start: t.origins, Now: time.Now().UnixMilli(), Pool: t.pool, Retention: ts.retentions(t.ctx),
 		MaxAhead: a.cfg.MaxAhead.Milliseconds(), MaxIdle: a.cfg.maxIdle(), SourceIdleness: a.cfg.SourceIdleness.Milliseconds(),
@@ -126,7 +126,11 @@ func (ts *taskStarter) prepare(t *assignedTask, before chan struct{}) error {
 		Keys: a.keys.rule, Space: a.memory.ordering.Load(), CombineBytes: a.memory.combineBytes(a.topics.Load()),
 		Global: a.globals.store, Times: a.times, Trace: a.cfg.Trace, Follow: &a.traces, Interceptors: a.cfg.Interceptors, Retrying: ts.retrying(),
 		Policies: a.cfg.Policies, Pause: t.sleep, Report: func(e *task.RecordError) { t.failures.report(a.log, e) },
-	})
+	}
+	if a.ender != nil {
+		cfg.End, cfg.Finishes = a.ender.run.Load(), a.ender.finishes
+	}
+	t.task, err = task.New(cfg)
 	return err
 }
 
@@ -193,9 +197,10 @@ func (ts *taskStarter) tryOpen(t *assignedTask) error {
 // locate waits for the start offsets of a task's inputs. It returns, by topic, the offsets that are committed, with
 // their metadata. A restarted task reads its committed offsets again.
 //
-// In two cases, locate commits a start offset before any record is processed. The first is a task with stores, so that
+// In three cases, locate commits a start offset before any record is processed. The first is a task with stores, so that
 // a changelog with records but no committed offsets proves that the offsets were lost. The second is a start offset
-// that depends on the current time, because after a crash it would be later and skip records.
+// that depends on the current time, because after a crash it would be later and skip records. The third is a run
+// to an end, whose progress is committed with the offset of each input.
 func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[kafkaio.Partition]*inputState) (map[string]task.Origin, error) {
 	a := ts.app
 	parts := slices.Collect(maps.Keys(inputs))
@@ -223,7 +228,7 @@ func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[k
 		in.position.Store(at.Offset)
 		in.fetched.Store(at.Offset)
 		in.end.Store(at.end)
-		if !at.committed && (len(t.sub.Stores) > 0 || a.topics.Load().Resets[p.Topic].From != plan.ResetStart) {
+		if !at.committed && (len(t.sub.Stores) > 0 || a.topics.Load().Resets[p.Topic].From != plan.ResetStart || a.ender != nil) {
 			if at.Metadata == "" {
 				at.Metadata = task.NewMetadata()
 			}

@@ -222,7 +222,7 @@ func (tt *taskTable) lost(parts []kafkaio.Partition) {
 // end begins to end a task. The task commits first, unless drop is set. The caller holds App.mu.
 func (tt *taskTable) end(t *assignedTask, drop bool) {
 	was := t.phase
-	t.phase = ending
+	t.phase = releasing
 	if drop {
 		t.abort()
 	}
@@ -234,7 +234,7 @@ func (tt *taskTable) end(t *assignedTask, drop bool) {
 		close(t.released)
 		close(t.closed)
 	case restoring: // taskStarter.start notices the new phase and ends the task
-	case running, ending:
+	case running, releasing:
 		if t.handedOver {
 			w := t.worker()
 			w.do(func() { w.end(t, drop) })

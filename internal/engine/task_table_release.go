@@ -14,12 +14,12 @@ func (tt *taskTable) replace(t *assignedTask, delay time.Duration) {
 	a := tt.app
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.closing || t.phase == ending || tt.byID[t.id] != t {
+	if a.closing || t.phase == releasing || tt.byID[t.id] != t {
 		return
 	}
 	parts := slices.Collect(maps.Keys(t.partitions))
 	tt.forget(t)
-	t.phase = ending
+	t.phase = releasing
 	t.abort()
 	t.closeQueues()
 	a.member.Pause(parts...)

@@ -5,16 +5,19 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
 // A task that reads an ordered repartition topic (plan.Hop) restores event-time order, and so needs a watermark: how
@@ -30,6 +33,8 @@ const (
 	steadyRound, steadyAfter = 200 * time.Millisecond, 4
 	// idleRound replaces slowRound if no record is waiting.
 	idleRound = time.Second
+	// endRound replaces roundInterval after the input of a run to an end is read.
+	endRound = 20 * time.Millisecond
 	// roundTimeout limits a round, which could otherwise wait forever for a deleted topic that had matched a pattern.
 	roundTimeout = 10 * time.Second
 	// startsInterval is how often the log start offsets are read. No task commits an offset for deleted records, so
@@ -64,6 +69,10 @@ type watermarker struct {
 }
 
 func (m *watermarker) run(ctx context.Context) {
+	if m.app.ender != nil {
+		m.runToEnd(ctx)
+		return
+	}
 	for {
 		select {
 		case <-m.wantsRound:
@@ -97,12 +106,38 @@ func (m *watermarker) run(ctx context.Context) {
 	}
 }
 
+// runToEnd replaces run if the input has an end. Rounds then run all the time, because they also find that end.
+func (m *watermarker) runToEnd(ctx context.Context) {
+	for e := m.app.ender; !e.run.Load().Done; {
+		began, every := time.Now(), roundInterval
+		switch err := m.runRound(ctx, m.waitingTasks()); {
+		case errors.Is(err, errOtherEnd):
+			m.app.fail(err)
+			return
+		case errors.Is(err, errStaleRound):
+			continue
+		case err != nil && ctx.Err() == nil && m.failed.due(began, logInterval):
+			m.app.log.Warn("the progress of the run can't be read", "err", err)
+		}
+		switch {
+		case time.Since(m.changed) > stalledAfter:
+			every = slowRound
+		case e.run.Load().Step > ending.Reading:
+			every = endRound
+		}
+		if backoff.Sleep(ctx, every-time.Since(began)) != nil {
+			return
+		}
+	}
+	m.published.Store(nil)
+}
+
 func (m *watermarker) waitingTasks() (waiting []*assignedTask) {
 	a := m.app
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, t := range a.tasks.byID {
-		if t.phase == running && (t.waits.Load() || t.listens.Load()) {
+		if t.phase == running && (t.waits.Load() || t.listens.Load() || a.ender != nil) {
 			waiting = append(waiting, t)
 		}
 	}
@@ -117,6 +152,10 @@ func (m *watermarker) runRound(ctx context.Context, tasks []*assignedTask) error
 	if err := m.read(ctx); err != nil {
 		return err
 	}
+	run, err := m.app.ender.observe(ctx, m.committed, &m.round)
+	if err != nil {
+		return err
+	}
 	r, starts, drained := &m.round, m.starts, map[kafkaio.Partition]int64{}
 	r.Reaches = make(map[*plan.Node]order.Reach, len(m.origins))
 	for n, origins := range m.origins {
@@ -125,6 +164,7 @@ func (m *watermarker) runRound(ctx context.Context, tasks []*assignedTask) error
 			drained[p] = m.tracker.Settled(p, r)
 		}
 	}
+	m.app.ender.endTime(run, r)
 	marks, ends, reaches := m.tracker.Observe(m.hops, r), r.Ends, r.Reaches
 	m.publish(marks, time.Now())
 	for _, t := range tasks {
@@ -146,6 +186,9 @@ func (m *watermarker) runRound(ctx context.Context, tasks []*assignedTask) error
 			}
 			for n, reach := range reaches {
 				t.task.Reach(n, reach)
+			}
+			if run != nil {
+				t.task.Follow(run)
 			}
 			t.schedule()
 		})
@@ -176,6 +219,9 @@ func (m *watermarker) listPartitions() {
 				inputs = append(inputs, m.origins[n]...)
 			}
 		}
+	}
+	if m.app.ender != nil {
+		inputs, hops = append(inputs, known.Inputs()...), append(hops, m.app.ender.runs.Partition())
 	}
 	m.inputs, m.parts = distinct(inputs), distinct(append(hops, inputs...))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/encoding/schemabinding"
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/sys/backoff"
@@ -54,7 +55,7 @@ func (w *worker) fail(err error) {
 func retryable(err error) bool {
 	for _, ends := range []error{
 		kafkaio.ErrFenced, kafkaio.ErrClosed, context.Canceled,
-		ErrOffsetsLost, ErrNotCommitted, ErrInputDeleted, task.ErrExpiredResult, ErrTopicDeleted,
+		ErrOffsetsLost, ErrNotCommitted, ErrInputDeleted, task.ErrExpiredResult, ErrTopicDeleted, ending.ErrFinished,
 	} {
 		if errors.Is(err, ends) {
 			return false

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -60,17 +61,17 @@ func (d *Driver) Finish() {
 	d.tb.Helper()
 	d.Run()
 	d.finished = true
-	d.check("finish", d.runTimers(plan.LastTime, func(x *timer) int64 {
-		if x.Node().Expires {
-			return plan.NoTime
+	for _, n := range ending.FinishesOf(d.plan) {
+		if d.settle(); n != nil {
+			d.inEachTask(n, "finish", func(t *task.Task) error { return t.Finish(n) })
+			continue
 		}
-		return plan.LastTime
-	}))
-	for _, l := range d.plan.Lags() {
-		if l.Node.DelayMs > 0 || l.Node.OwnState {
-			d.settle()
-			d.inEachTask(l.Node, "finish", func(t *task.Task) error { return t.Finish(l.Node) })
-		}
+		d.check("finish", d.runTimers(plan.LastTime, func(x *timer) int64 {
+			if x.Node().Expires {
+				return plan.NoTime
+			}
+			return plan.LastTime
+		}))
 	}
 	d.settle()
 }

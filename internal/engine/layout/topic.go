@@ -27,7 +27,12 @@ const maxDocument = 256 << 20
 
 // Create creates a topic for a document unless it exists, and waits until the brokers know it.
 func Create(ctx context.Context, c kafkaio.Cluster, name string, replication int16) error {
-	failed := c.CreateTopics(ctx, []kafkaio.NewTopic{topics.NewInternal(plan.Internal{Name: name, Changelog: true}, 1, replication)})
+	return CreateInternal(ctx, c, plan.Internal{Name: name, Changelog: true}, replication)
+}
+
+// CreateInternal is like [Create] for any internal topic with one partition.
+func CreateInternal(ctx context.Context, c kafkaio.Cluster, in plan.Internal, replication int16) error {
+	name, failed := in.Name, c.CreateTopics(ctx, []kafkaio.NewTopic{topics.NewInternal(in, 1, replication)})
 	for {
 		found, err := c.Topics(ctx, name)
 		if len(found) > 0 { // the topic exists, so it does not matter if CreateTopics was denied

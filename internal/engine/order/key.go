@@ -37,6 +37,9 @@ func (k *Key) Set(from *Key) {
 	k.Time, k.Source, k.Partition, k.Offset, k.Path = from.Time, from.Source, from.Partition, from.Offset, from.Path
 }
 
+// IsDue reports whether k comes from [DueKey].
+func (k *Key) IsDue() bool { return k.Source < 0 }
+
 // IsFirst reports whether k belongs to a table that is read before all other inputs.
 func (k *Key) IsFirst() bool { return k.Time == math.MinInt64 && k.Source >= 0 }
 

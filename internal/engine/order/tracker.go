@@ -33,6 +33,8 @@ type Commit struct {
 	Reached int64
 	// Due holds, for each timer of the task, the time at which it may emit its next results.
 	Due map[*plan.Node]int64
+	// Finishing is set while a run finishes. The task's further results have no lower key, although the input is idle.
+	Finishing *Key
 }
 
 // A Round is one snapshot of the cluster. The commits are read before the end offsets, so the end offsets cover all
@@ -94,6 +96,9 @@ func (t *Tracker) Observe(hops []Hop, r *Round) map[string]Watermark {
 			m := t.advance(p, coming, r)
 			for _, n := range h.Timers {
 				m.Bound = m.And(r.boundOfTimer(p, n))
+			}
+			if k := r.Commits[p].Finishing; k != nil {
+				m.Bound = m.And(UpTo(*k))
 			}
 			if all.Bound = all.Bound.And(m.Bound); i == 0 || m.isBehind(lowest) {
 				lowest = m

@@ -36,29 +36,49 @@ func (ck *operatorClocks) advance(n *plan.Node, to int64) error {
 	})
 }
 
-// finish implements [Task.Finish].
+// finish implements [Task.Finish]. It may leave the task unfinished, and must then be called again after the chunks.
 func (ck *operatorClocks) finish(n *plan.Node) error {
 	ck.scope.leaveRecord()
 	ck.order.setInstant(plan.Instant{Time: plan.NoTime, Stage: ck.sub.StageAt(n)})
-	return ck.caller.runInOrder(n, func() error {
+	if n.OwnState { // without chunks, because a second call would repeat the punctuations
+		return ck.caller.runInOrder(n, func() error { return ck.puncts.finish(n) })
+	}
+	return ck.chunks.runStoppable(n, func() error {
 		if n.DelayMs > 0 {
 			return ck.runTimedOf(n, plan.LastTime)
 		}
-		for _, x := range ck.puncts.listOf(n) {
-			if !n.OwnState || ck.streams.running.now == plan.NoTime || x.cancelled {
-				continue
-			}
-			if err := ck.puncts.fire(ck.puncts.heapOf(n), x, max(x.due, ck.streams.running.now)); err != nil {
-				return err
-			}
-		}
-		return nil
+		return ck.puncts.finish(n)
 	})
+}
+
+// finish runs each punctuation of an operator once more, at its due time. A simulated wall clock fires none.
+func (pu *punctuator) finish(n *plan.Node) error {
+	if now := pu.streams.running.now; n.OwnState && now != plan.NoTime {
+		if err := pu.runOnce(pu.listOf(n), now); err != nil {
+			return err
+		}
+	}
+	if pu.wall.simulated {
+		return nil
+	}
+	return pu.runOnce(pu.byWall.of(n), pu.wall.now)
+}
+
+func (pu *punctuator) runOnce(list []*punctuation, now int64) error {
+	for _, x := range list {
+		if x.cancelled {
+			continue
+		}
+		if err := pu.caller.run(x.node, func() error { return x.run(max(x.due, now)) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (ck *operatorClocks) runTimedOf(n *plan.Node, to int64) error {
 	for _, h := range ck.timed {
-		if h.node != n {
+		if h.node != n || ck.chunks.pending {
 			continue
 		}
 		if err := h.run(to); err != nil {

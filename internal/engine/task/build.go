@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 )
@@ -40,6 +41,9 @@ func New(cfg Config) (*Task, error) {
 	t.saved.resumeStores(timedStores(t.stores))
 	for _, in := range t.inputs.all {
 		t.merge.open(in, &t.cfg)
+	}
+	if t.end.finished = ending.Step(max(t.saved.committed.of(finishedName), 0)); cfg.End != nil {
+		t.beginRun(cfg.End)
 	}
 	t.order.stamps = len(t.merge.ordered) > 0 || cfg.Space != nil && cfg.Sub.WritesHops()
 	t.order.resumeCause()
@@ -166,6 +170,7 @@ func (t *Task) AddInput(topic string, start map[string]Origin) error {
 		return fmt.Errorf("task %s: no source reads topic %q", t.id, topic)
 	}
 	t.saved.restore(start, t.inputs.byTopic, t.wall.now)
+	t.bound(in)
 	if err := t.buildInput(in); err != nil {
 		return fmt.Errorf("task %s: %w", t.id, err)
 	}

@@ -19,6 +19,8 @@ type Sealed struct {
 	Metadata map[string]string // by topic
 	// Unfinished reports that records before Next may have further results.
 	Unfinished bool
+	// Tally counts the records of the commit, in a run to an end.
+	Tally Tally
 }
 
 // A SealedLayer is a frozen write buffer: the changes of one store between two commits.
@@ -55,6 +57,9 @@ func (t *Task) Seal() (*Sealed, error) {
 			sealed.Next[in.topic] = in.position()
 			sealed.Metadata[in.topic] = t.metadata(in, sealed.Next[in.topic].Offset)
 		}
+	}
+	if t.end.run != nil {
+		sealed.Tally = t.takeTally()
 	}
 	for _, s := range t.stores {
 		l, err := s.Seal()

@@ -4,6 +4,7 @@ package task
 
 import (
 	"github.com/millrace/millrace/internal/engine/assign"
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/engine/task/keytrace"
 	"github.com/millrace/millrace/internal/plan"
@@ -73,6 +74,11 @@ type Config struct {
 
 	// Pool runs the calls of concurrent operators. Nil: each call is made synchronously, on the task's goroutine.
 	Pool Pool
+
+	// End is the run that bounds the input, and Finishes are the plan's steps for it: see [Task.Follow]. Nil: the input
+	// has no end.
+	End      *ending.Run
+	Finishes ending.Finishes
 
 	// MaxIdle is how long, in ms, the task waits for an empty input, to keep the records of its inputs in time order. 0
 	// waits only for records that the broker is known to have, and -1 never waits.

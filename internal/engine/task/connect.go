@@ -38,12 +38,15 @@ func (t *Task) connectResults() {
 	cfg := &t.cfg
 	t.drops = DropCounts{counts: map[drop]*dropCount{}, lateRouted: map[*plan.Node]int64{}}
 	t.outputs = topicOutputs{out: cfg.Out, retentionOf: cfg.Retention, wall: &t.wall}
+	if cfg.End != nil {
+		t.outputs.written = map[string]*int64{}
+	}
 	t.policy = errorPolicy{
 		nodes: map[int32]*plan.Node{}, letters: deadLetters{outputs: &t.outputs, byTopic: map[string]plan.Output{}},
 		id: t.id, policies: &cfg.Policies, pause: cfg.Pause, report: cfg.Report,
 		scope: &t.scope, streams: &t.streams, drops: &t.drops,
 	}
-	t.sinks = sinks{sub: cfg.Sub, interceptors: cfg.Interceptors, outputs: &t.outputs, policy: &t.policy, order: &t.order, wall: &t.wall}
+	t.sinks = sinks{sub: cfg.Sub, interceptors: cfg.Interceptors, outputs: &t.outputs, policy: &t.policy, order: &t.order, wall: &t.wall, end: &t.end}
 }
 
 // connectGraph connects the graph, and the ordering queues if it has concurrent operators.

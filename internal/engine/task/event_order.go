@@ -195,7 +195,7 @@ func (eo *eventOrder) noteInstant(in *input, at int64, ahead bool) {
 	if in.stream = in.moves; first {
 		in.stream = &eo.unmoved
 	}
-	if first || at > eo.wall.trusted {
+	if first || at > eo.wall.trusted && (in.ordered == nil || !in.ordered.run[in.done].Key.IsDue()) {
 		at = plan.NoTime
 	}
 	// Field by field: this runs for each record, and setInstant would stall on copying a struct that was just written.

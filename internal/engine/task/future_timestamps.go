@@ -5,6 +5,7 @@ package task
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -108,14 +109,15 @@ const maxBrokerAheadMs = 60 * 60_000
 
 // clampFutureTimestamps wraps the output of a sink downstream of an aggregate or a join. A result may inherit its
 // timestamp from an outlier. If a broker would reject that timestamp, the wrapper replaces it with the wall-clock time.
+// So it does when a run finishes, because punctuations then fire ahead of their time.
 func (sk *sinks) clampFutureTimestamps(sink *plan.Node, out plan.Output) plan.Output {
-	remembers := func(n *plan.Node) bool { return len(n.Stores) > 0 && !n.OwnState }
+	remembers := func(n *plan.Node) bool { return len(n.Stores) > 0 && !n.OwnState || n.OwnState && sk.end.run != nil }
 	if sink.Internal || sk.wall.simulated || sk.sub.Hop(sink.Topic) != nil || !slices.ContainsFunc(sink.Upstream(), remembers) {
 		return out
 	}
 	w := sk.order.watermark(sink)
 	return func(key, value []byte, timestamp int64, headers []plan.Header) error {
-		if timestamp > sk.wall.now+maxBrokerAheadMs && sk.wall.now > 0 && w.Limit(timestamp) < timestamp {
+		if timestamp > sk.wall.now+maxBrokerAheadMs && sk.wall.now > 0 && (w.Limit(timestamp) < timestamp || sk.end.step >= ending.Finishing) {
 			timestamp = sk.wall.now
 		}
 		return out(key, value, timestamp, headers)

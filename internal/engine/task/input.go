@@ -34,6 +34,7 @@ type input struct {
 	announced   int64          // the time of the next record, as committed for other tasks to read
 	timers      []*timer       // of the operators downstream of the sources
 	awaitsCalls bool           // a record waits for all earlier calls, because they may set timers
+	end         inputEnd
 	outlierCheck
 	fastPath plan.Take     // of the only source; nil if there are several sources, or it has no fast path
 	clocks   []*plan.Clock // of the operators downstream of the sources, at level 0
@@ -102,6 +103,9 @@ func (in *input) fill(batch []plan.Raw) {
 func (in *input) offered() []plan.Raw {
 	if in.ordered != nil {
 		return in.ordered.offered
+	}
+	if b := in.end.aside; b != nil {
+		return b.buf[b.done:]
 	}
 	return in.buf[in.done:]
 }

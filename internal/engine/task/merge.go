@@ -63,7 +63,7 @@ func (t *Task) Listens() bool {
 // An example is a timer that has fired.
 func (t *Task) Moved() (moved bool) {
 	moved, t.merge.moved = t.merge.moved, false
-	return moved
+	return t.end.run != nil && t.marksMoved() || moved
 }
 
 // interrupted returns an ordered input of a stage that still has sorted records ready in input.buf, or nil.

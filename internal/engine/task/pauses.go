@@ -42,9 +42,10 @@ func (ps *pauseHooks) dueAt() int64 {
 	return ps.activeAt + plan.PauseMs
 }
 
-// pauseIfDue is called when the task has found no record to process.
+// pauseIfDue is called when the task has found no record to process. The end of a bounded input is no pause, because
+// the results must not depend on where a run has stopped.
 func (t *Task) pauseIfDue() error {
-	if t.wall.simulated || t.pauses.dueAt() > t.wall.now || t.Busy() || !t.merge.hasPassed(t.merge.stages[0], order.MaxKey, t.inputs.lastSeen+plan.PauseMs) {
+	if t.wall.simulated || t.end.run != nil || t.pauses.dueAt() > t.wall.now || t.Busy() || !t.merge.hasPassed(t.merge.stages[0], order.MaxKey, t.inputs.lastSeen+plan.PauseMs) {
 		return nil
 	}
 	return t.Pause()

@@ -21,6 +21,10 @@ func (rp *recordPath) peek(in *input) (_ int64, ok bool, err error) {
 		}
 		in.at = in.checkOutlier(in.at, rp.wall.trusted)
 	}
+	if ok && in.endsByTime() {
+		in.cut()
+		return 0, false, nil
+	}
 	return in.at, ok, err
 }
 
@@ -28,6 +32,10 @@ func (rp *recordPath) peek(in *input) (_ int64, ok bool, err error) {
 // that fail to decode are handled by the error policy and skipped.
 func (rp *recordPath) timeOfHead(in *input) (int64, bool, error) {
 	for len(in.buf) > 0 {
+		if in.endsByOffset() {
+			in.cut()
+			break
+		}
 		if in.order.First {
 			return math.MinInt64, true, nil
 		}

@@ -31,7 +31,7 @@ func (pk *picker) pick(now int64, limit int) (*input, int, error) {
 	}
 	if len(pk.inputs.live) == 1 {
 		in := pk.inputs.live[0]
-		if in.done == len(in.buf)-1 && in.checksOutliers {
+		if in.done == len(in.buf)-1 && in.checksOutliers || in.mayEnd() {
 			if _, _, err := pk.path.peek(in); err != nil {
 				return nil, 0, err
 			}

@@ -171,15 +171,18 @@ func (t *Task) Punctuate(now int64) (ran bool, err error) {
 
 // NextWall is when Punctuate has something to run, in ms since the Unix epoch.
 func (t *Task) NextWall() int64 {
-	if t.blocked() {
+	if t.blocked() || t.isEnding() {
 		return Never
 	}
 	return t.puncts.byWall.next()
 }
 
 // listOf returns the stream-time punctuations of an operator, earliest first.
-func (pu *punctuator) listOf(n *plan.Node) []*punctuation {
-	list := slices.DeleteFunc(slices.Clone(pu.heapOf(n).list), func(x *punctuation) bool { return x.node != n })
+func (pu *punctuator) listOf(n *plan.Node) []*punctuation { return pu.heapOf(n).of(n) }
+
+// of returns the punctuations of an operator, earliest first.
+func (p *punctuations) of(n *plan.Node) []*punctuation {
+	list := slices.DeleteFunc(slices.Clone(p.list), func(x *punctuation) bool { return x.node != n })
 	slices.SortFunc(list, (*punctuation).compare)
 	return list
 }

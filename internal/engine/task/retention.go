@@ -16,6 +16,7 @@ type topicOutputs struct {
 	out         Outputs
 	retentionOf RetentionOf // nil: records of any age are written
 	wall        *wallClock
+	written     map[string]*int64 // see [Tally]; nil: records are not counted
 }
 
 // ErrExpiredResult reports a result that is older than the retention of its topic. The broker could delete it before
@@ -41,7 +42,7 @@ const minRetentionMs = 60_000
 // open opens an output that fails for a record older than its topic's retention. No error policy applies, because the
 // topic's configuration is at fault, not the record.
 func (op *topicOutputs) open(outputs SinkOutputs, to Destination) plan.Output {
-	out := outputs.OutputOf(to)
+	out := op.counted(to.Topic, outputs.OutputOf(to))
 	if op.retentionOf == nil {
 		return out
 	}

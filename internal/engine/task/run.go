@@ -28,6 +28,11 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 			return 0, err
 		}
 	}
+	if t.end.done < t.end.step && !t.blocked() {
+		if err := t.doStep(); err != nil {
+			return 0, err
+		}
+	}
 	most := limit
 	if t.queues != nil {
 		most = 1 // any record may fill a concurrent operator
@@ -42,9 +47,17 @@ func (t *Task) Run(now int64, limit int) (n int, err error) {
 		case in == nil:
 			limit -= run
 			continue
+		case t.end.finished > 0:
+			if err := t.checkNotFinished(in); err != nil {
+				return n, err
+			}
+		}
+		if in.end.bounded {
+			run = in.beforeEnd(run)
 		}
 		t.pauses.activeAt = t.wall.now
 		done, err := t.path.run(in, run)
+		in.end.records += int64(done)
 		if n += done; err != nil || in.buf == nil && in.ordered == nil { // the owner may have another batch of this input
 			return n, err
 		}

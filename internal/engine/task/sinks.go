@@ -21,6 +21,7 @@ type sinks struct {
 	policy       *errorPolicy
 	order        *eventOrder
 	wall         *wallClock
+	end          *endState
 }
 
 // open opens the output that a sink writes to, without interceptors.

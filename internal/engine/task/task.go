@@ -39,6 +39,7 @@ type Task struct {
 	keys     keyChecks
 	replayer replayer
 	held     int64 // see Hold
+	end      endState
 
 	// Work between records.
 	caller  caller

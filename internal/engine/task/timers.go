@@ -110,7 +110,7 @@ func (ts *timerSet) next(s *stage, in *input) (_ *timer, held bool) {
 		if in.awaitsCalls && ts.queues.busy() {
 			return nil, true
 		}
-		if before, seen, _ = in.headKey(order.Always); before.Time > ts.wall.trusted {
+		if before, seen, _ = in.headKey(order.Always); !ts.wall.trusts(&before) {
 			return nil, false
 		}
 	}
@@ -124,7 +124,7 @@ func (ts *timerSet) next(s *stage, in *input) (_ *timer, held bool) {
 				return x, false
 			}
 			return nil, true
-		case x.Origins == nil:
+		case x.Origins == nil && x.reach.Time == plan.NoTime: // it has a reach only once time has ended
 		case key.Time > x.reach.Time:
 			passes = min(passes, x.reach.Settled)
 		case !waits && key.Time <= x.goal.Time && x.goal.Seen <= passes && ts.isDrained(x) && ts.merge.hasPassed(s, key, x.goal.Seen):
@@ -164,7 +164,7 @@ func (ts *timerSet) hasLaterRecord(x *timer, at int64) bool {
 		if !slices.Contains(in.timers, x) || x.Provisional && in.retimesNext() {
 			continue
 		}
-		if key, _, ok := in.headKey(order.Always); ok && at <= key.Time && key.Time <= ts.wall.trusted {
+		if key, _, ok := in.headKey(order.Always); ok && at <= key.Time && ts.wall.trusts(&key) {
 			return true
 		}
 	}

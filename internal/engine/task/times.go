@@ -34,7 +34,7 @@ type savedTimes struct {
 //   - the observed time of each operator, and of each store whose rows expire (storeTime);
 //   - the format fingerprints of as many stores as fit (formatName);
 //   - the number of the commit (numberName);
-//   - the markers of an unfinished task (markStopped).
+//   - the markers of an unfinished task (markStopped), and of a run to an end (markEnd).
 //
 // Every input repeats the task-wide entries, and the highest value found wins. An ordered input uses version 2, in
 // which its cursor follows the entries.
@@ -179,6 +179,7 @@ func (t *Task) metadata(in *input, offset int64) string {
 	times[numberName] = t.saved.number
 	t.chunks.markStopped(in, times)
 	t.timers.mark(in, times)
+	t.markEnd(in, times)
 	m := committedTimes{partition: in.time, stream: in.clock.now, observed: make(map[uint64]int64, len(times)), cursor: in.cursorAt(offset)}
 	for name, at := range times {
 		m.observed[HashName(name)] = at

@@ -3,6 +3,7 @@
 package task
 
 import (
+	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -16,6 +17,10 @@ type wallClock struct {
 	maxAhead  int64 // see [Config].MaxAhead
 	simulated bool  // the time is not real, and the task's owner orders the records itself: see [Config].Instant
 }
+
+// trusts reports whether the time of an order key is plausible. The key of a timer always is: timers fire ahead of the
+// wall clock only when a run finishes.
+func (wc *wallClock) trusts(k *order.Key) bool { return k.Time <= wc.trusted || k.IsDue() }
 
 // set updates the task's wall-clock time, which never goes back, and the limits derived from it.
 func (wc *wallClock) set(now int64) {

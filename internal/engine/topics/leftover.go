@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -14,7 +15,7 @@ import (
 // the changelog of a removed or renamed store. They are only reported, never deleted, because they may belong to
 // another application: the topics of "shop-eu" also look like topics of "shop".
 func Leftovers(all map[string]kafkaio.Topic, p *plan.Plan, m plan.Matches) []string {
-	used := map[string]bool{plan.LayoutTopic(p.App): true}
+	used := map[string]bool{plan.LayoutTopic(p.App): true, ending.Topic(p.App): true}
 	for _, input := range sourceTopics(p, m) {
 		used[plan.BacklogTopic(p.App, input)] = true
 	}

@@ -3,6 +3,7 @@
 package topics
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine/assign"
@@ -113,6 +114,14 @@ func (t *Set) Reads(topic string) bool { return t.Subs[topic] != nil || t.Global
 // Has reports whether p is a known partition of a source topic.
 func (t *Set) Has(p kafkaio.Partition) bool {
 	return t.Subs[p.Topic] != nil && p.Num < t.Topics[p.Topic].Partitions
+}
+
+// Inputs returns the partitions that tasks read.
+func (t *Set) Inputs() (all []kafkaio.Partition) {
+	for _, topic := range slices.Sorted(maps.Keys(t.Subs)) {
+		all = append(all, kafkaio.Partitions(topic, t.Topics[topic].Partitions)...)
+	}
+	return all
 }
 
 // Subscription returns the topics and sub-topologies with which the member joins its group.
