@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/kafkaio/kafkaiotest"
 	"github.com/millrace/millrace/internal/plan"
@@ -19,9 +20,12 @@ import (
 // A site is a cluster in memory with instances of one application, within a synctest bubble.
 type site struct {
 	*kafkaiotest.Cluster
-	t        *testing.T
-	apps     []*engine.App
-	policies plan.Policies // of the instances that start from here on
+	t    *testing.T
+	apps []*engine.App
+	// The settings of the instances that start from here on.
+	policies  plan.Policies
+	end       *ending.Goal
+	guarantee engine.Guarantee
 }
 
 func newSite(t *testing.T, partitions int32, inputs ...string) *site {
@@ -41,7 +45,7 @@ func (s *site) start(topology *processor.Topology) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	app, err := engine.Start(context.Background(), p, engine.Config{Connect: s.Connect, Workers: 2, Log: quiet, Policies: s.policies})
+	app, err := engine.Start(context.Background(), p, engine.Config{Connect: s.Connect, Workers: 2, Log: quiet, Policies: s.policies, End: s.end, Guarantee: s.guarantee})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -87,16 +91,7 @@ func (s *site) results() (events []event) {
 // is paused for a while.
 func (s *scenario) engineResults(t *testing.T, instances int) []event {
 	t.Helper()
-	names := slices.Clone(s.outputs)
-	for _, in := range s.inputs {
-		names = append(names, in.name)
-	}
-	site := newSite(t, s.partitions, names...)
-	for _, in := range s.inputs {
-		for _, r := range in.records {
-			site.write(in.name, r)
-		}
-	}
+	site := s.loadedSite(t)
 	if instances == 1 { // watermarks overtake the records that they follow
 		site.DelayFetches(300 * time.Millisecond)
 	}
@@ -122,4 +117,20 @@ func (s *scenario) engineResults(t *testing.T, instances int) []event {
 		time.Sleep(70 * time.Millisecond)
 	}
 	return site.results()
+}
+
+// loadedSite returns a site that has the input as a backlog.
+func (s *scenario) loadedSite(t *testing.T) *site {
+	t.Helper()
+	names := slices.Clone(s.outputs)
+	for _, in := range s.inputs {
+		names = append(names, in.name)
+	}
+	site := newSite(t, s.partitions, names...)
+	for _, in := range s.inputs {
+		for _, r := range in.records {
+			site.write(in.name, r)
+		}
+	}
+	return site
 }
