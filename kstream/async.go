@@ -32,12 +32,14 @@ const (
 //		OnError(processor.DeadLetter("unknown").Retry(3, 100*time.Millisecond))
 //
 // After a crash, f is called again for the records since the last commit, even under exactly-once. f must not modify
-// what key and value point to.
+// what key and value point to. A trial does not call f, unless it allows calls.
 func (s *KStream[K, V]) MapValuesAsync[V2 any](limit int, f func(ctx context.Context, key K, value V) (V2, error), options ...AsyncOption) *KStream[K, V2] {
 	calls, err := asyncCalls(limit, options)
 	flow.Check(s.end().T, err)
 	flow.Check(s.end().T, checkConcurrent("MapValuesAsync", limit, f == nil))
-	return streamAt[K, V2](flow.Concurrent(*s.end(), "map-values-async", calls, f))
+	out := flow.Concurrent(*s.end(), "map-values-async", calls, f)
+	whenMuted(&out, discard)
+	return streamAt[K, V2](out)
 }
 
 // An AsyncOption is an option of [KStream.MapValuesAsync].

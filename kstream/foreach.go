@@ -9,7 +9,7 @@ import (
 )
 
 // Foreach calls the function do for each record, for its side effects, and returns no stream. After a crash, the
-// function may be called again for the same record.
+// function may be called again for the same record. A trial does not call it.
 func (s *KStream[K, V]) Foreach(do func(processor.Record[K, V])) {
 	foreach(s.end(), func(r flow.Record) { do(flow.Typed[K, V](r)) })
 }
@@ -22,4 +22,5 @@ func foreach(s *flow.Stream, do func(flow.Record)) {
 		}
 	})
 	out.Node.Use.TakesHeaders, out.Node.SideEffects = true, true
+	whenMuted(&out, discard)
 }

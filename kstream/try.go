@@ -130,6 +130,7 @@ func tryForeach(s *flow.Stream, do flow.Entry, o endOptions) {
 		return func(r flow.Record) error { return retry(env, n, do, r, do(r)) }
 	})
 	out.Node.Use.TakesHeaders = true
+	whenMuted(&out, discard)
 	retryqueue.Allow(*s, out.Node)
 	o.end(plan.GraphOf(s.T), out.Node)
 }

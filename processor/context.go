@@ -46,8 +46,16 @@ func (pc *Context[K, V]) Origin() (Origin, bool) {
 	if c.Raw == nil {
 		return Origin{Partition: c.Partition}, false
 	}
-	return Origin{c.Topic, c.Partition, c.Raw.Offset, c.Raw.Headers}, true
+	offset := c.Raw.Offset
+	if trial := pc.node().Trial; trial != nil {
+		offset = trial.OriginalOffset(c.Topic, c.Partition, offset)
+	}
+	return Origin{c.Topic, c.Partition, offset, c.Raw.Headers}, true
 }
+
+// InTrial reports whether the operator runs in a trial, where it must not act on the outside world. See
+// [Topology.InTrial].
+func (pc *Context[K, V]) InTrial() bool { return pc.node().Trial != nil }
 
 // Partition returns the task's partition, which is the same for all of its input topics.
 func (pc *Context[K, V]) Partition() int32 { return pc.scope().Current().Partition }
@@ -74,8 +82,12 @@ func (pc *Context[K, V]) EveryStreamTime(every time.Duration, fn func(at int64) 
 }
 
 // EveryWallTime starts a timer that calls fn with the wall-clock time once per interval. The first call comes after one
-// interval. If the task misses several intervals, fn is called once.
+// interval. If the task misses several intervals, fn is called once. In a trial, the timer never fires.
 func (pc *Context[K, V]) EveryWallTime(every time.Duration, fn func(at int64) error, options ...Anchor) Cancel {
+	if trial := pc.node().Trial; trial != nil {
+		trial.WallTimer(pc.node())
+		return func() {}
+	}
 	return pc.schedule(plan.Schedule{Wall: true, Every: every.Milliseconds(), Start: plan.NoTime}, fn, options)
 }
 

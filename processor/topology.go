@@ -47,6 +47,11 @@ func (t *Topology) AddTopology(name string) *Topology {
 // ApplicationID returns the id that was passed to NewTopology.
 func (t *Topology) ApplicationID() string { return plan.GraphOf(t).App }
 
+// InTrial reports whether t is running in a trial (millrace.Trial, or the flag --trial). A trial mutes Foreach,
+// TryForeach, Peek and MapValuesAsync. Any other function of the program that acts on the outside world should call
+// InTrial first. It returns false while the topology is being defined.
+func (t *Topology) InTrial() bool { return plan.GraphOf(t).InTrial() }
+
 // Check returns all errors in the definition, joined, such as a type without a serde, or a name that is missing,
 // duplicate or invalid in a topic name. Each error begins with the file and line of the call that caused it.
 func (t *Topology) Check() error { return plan.GraphOf(t).Check() }

@@ -164,6 +164,11 @@ type Node struct {
 	// the downstream nodes.
 	Global bool
 
+	// Trial is set while the node runs in a trial: see [Graph.BeginTrial].
+	Trial *Trial
+
+	// EventTimes returns a function that finds the event times of a source's records outside of a task.
+	EventTimes func() EventTime
 	// Input builds a source for one task. outs are the entries of its children, in order.
 	Input func(env Env, outs []any) (Input, error)
 	// Make builds any other node for one task, and returns its entry: the function that takes its records. The DSL
@@ -267,6 +272,9 @@ type Input struct {
 	// Keeps reports whether a decoded object may still point into a record's key or value. Nil means true.
 	Keeps func() bool
 }
+
+// An EventTime is like [Input.Decode], for a caller that only wants the time. One goroutine at a time may call it.
+type EventTime = func(r *Raw, before PartitionTime) (timestamp int64, err error)
 
 // A PartitionTime is the time that a partition has reached. A field is negative if it is not known.
 type PartitionTime struct {

@@ -54,6 +54,7 @@ func Source(t *processor.Topology, in Reading) Stream {
 	}
 	describeKeys(n, keys.Type.Reflect())
 	in.Time.describe(n, in.Wanted != nil)
+	n.EventTimes = eventTimes(n, in, keys, values)
 	keyPointers, keysOK := pointers.Of(keys.Type.Reflect())
 	valuePointers, valuesOK := pointers.Of(values.Type.Reflect())
 	keeps := new(atomic.Bool)

@@ -62,6 +62,8 @@ type Registry interface {
 	Attach(*User) (detach func(), _ error)
 	// Offline replaces the server with an in-memory registry, for a test driver.
 	Offline() (restore func(), _ error)
+	// ReadOnly keeps new schemas in memory instead of registering them at the server, for a trial.
+	ReadOnly() (restore func(), _ error)
 }
 
 // A User is a running application that uses a Registry.

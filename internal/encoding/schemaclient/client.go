@@ -198,7 +198,7 @@ var errBothUses = errors.New("a test driver and a running application use one sc
 func (c *Client) Attach(u *schemabinding.User) (func(), error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.current.Load() != c.server {
+	if c.current.Load() == c.memory && c.memory != c.server {
 		return nil, errBothUses
 	}
 	if c.server.err != nil {
