@@ -90,7 +90,7 @@ func MainWith(t *processor.Topology, cfg Config) {
 	err := s.run(ctx, t)
 	stop()
 	if err != nil {
-		exit(name, err, 1)
+		exit(name, err, exitStatus(err))
 	}
 }
 

@@ -3,17 +3,107 @@
 package millrace
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"flag"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
 
+	"github.com/millrace/millrace/broker"
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/trialrun"
 	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/trial"
 )
 
-type trialFlags struct{}
+// Trial runs t over the history of the deployed application with the same id, and reports the rows that differ. cfg is
+// the configuration of that application. Trial only reads its cluster, and runs t on a private broker in a temporary
+// directory, without Foreach, TryForeach, Peek, connectors and wall-clock timers. See docs/guide/trial.md.
+//
+// t must not have been started. Differences are not an error. With [trial.ErrNothingCompared], the report is valid too.
+func Trial(ctx context.Context, t *processor.Topology, cfg Config, options trial.Options) (_ trial.Report, err error) {
+	if err := t.Check(); err != nil {
+		return trial.Report{}, err
+	}
+	if !options.From.IsZero() && !options.Until.IsZero() && !options.From.Before(options.Until) {
+		return trial.Report{}, errors.New("the range of the trial is empty: its start is not before its end")
+	}
+	log := cmp.Or(cfg.Engine.Logger, slog.Default())
+	quiet := slog.New(warnings{log.Handler()})
+	dir, err := newScratch(os.TempDir())
+	if err != nil {
+		return trial.Report{}, err
+	}
+	defer func() { err = errors.Join(err, dir.remove()) }()
 
-func (*trialFlags) define(*flag.FlagSet) {}
+	deployed, leave, err := connectDeployed(ctx, t.ApplicationID(), cfg, dir.path, quiet)
+	if err != nil {
+		return trial.Report{}, err
+	}
+	defer leave()
+	private, err := openTrialBroker(ctx, filepath.Join(dir.path, "broker"), true, quiet)
+	if err != nil {
+		return trial.Report{}, err
+	}
+	defer func() { err = errors.Join(err, private.Close()) }()
+	engine := trialEngine(cfg.Engine)
+	engine.Brokers, engine.Dial, engine.Stores, engine.Logger = private.Bootstrap(), private.Dial, Stores(dir.path), quiet
+	defer func() { err = errors.Join(err, engine.Stores.Close()) }()
+	client, err := connectTrial(t.ApplicationID(), engine)
+	if err != nil {
+		return trial.Report{}, err
+	}
+	defer client.Close()
+	return trialrun.Run(ctx, t, trialrun.Config{Options: options, Deployed: deployed, Private: client, Engine: engine, Log: log})
+}
 
-func (*trialFlags) wanted() bool { return false }
+// trialEngine returns the settings that affect results or resources. The others concern the deployed cluster, other
+// instances or the wall clock.
+func trialEngine(c processor.Config) processor.Config {
+	return processor.Config{
+		Guarantee: c.Guarantee, Workers: c.Workers, OpenBytes: c.OpenBytes, MemoryLimit: c.MemoryLimit, MaxRecordBytes: c.MaxRecordBytes,
+		MaxAhead: c.MaxAhead, Interceptors: c.Interceptors,
+		OnDecodeError: c.OnDecodeError, OnProcessError: c.OnProcessError, OnProduceError: c.OnProduceError,
+	}
+}
 
-func (s *settings) runTrial(context.Context, *processor.Topology) error { return errors.ErrUnsupported }
+// openTrialBroker opens a broker that only this process can reach, and that neither deletes nor compacts records.
+func openTrialBroker(ctx context.Context, dir string, createsTopics bool, log *slog.Logger) (*broker.Broker, error) {
+	const never = 100 * 365 * 24 * time.Hour
+	cfg := broker.Config{
+		Dir: dir, AutoCreateTopics: createsTopics, Flush: broker.FlushPolicy{Mode: broker.FlushOS},
+		RetentionCheckInterval: never, CleanerBackoff: never, OffsetsRetention: never, Logger: log,
+	}
+	if err := cfg.Set("log.retention.ms", "-1"); err != nil { // the engine checks the retention of tables
+		return nil, err
+	}
+	b, err := broker.Open(ctx, cfg)
+	if err != nil {
+		return nil, fmt.Errorf("start a private broker: %w", err)
+	}
+	return b, nil
+}
+
+func connectTrial(app string, c processor.Config) (*kafkaio.Kafka, error) {
+	return kafkaio.Open(kafkaio.Config{
+		Brokers: c.Brokers, Group: app, ClientID: cmp.Or(c.ClientID, app) + "-trial", TLS: c.TLS, SASL: clientconfig.SASL(c.SASL),
+		Dialer: c.Dial, Extra: c.Client, Log: c.Logger, NoAutoCreate: true, ReadMemory: 8 << 20, MaxInFlight: 8 << 20,
+	})
+}
+
+// warnings passes on only warnings and errors, unless the log is at the level of debugging.
+type warnings struct{ slog.Handler }
+
+func (w warnings) Enabled(ctx context.Context, level slog.Level) bool {
+	return w.Handler.Enabled(ctx, slog.LevelDebug) || level >= slog.LevelWarn && w.Handler.Enabled(ctx, level)
+}
+
+func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return warnings{w.Handler.WithAttrs(attrs)}
+}
+
+func (w warnings) WithGroup(name string) slog.Handler { return warnings{w.Handler.WithGroup(name)} }

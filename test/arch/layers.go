@@ -73,6 +73,8 @@ var layers = []layer{
 	{"processor", streams, 6},
 	{"internal/dsl", streams, 7},
 	{"internal/rescale", streams, 8},
+	{"trial", streams, 0},
+	{"internal/trialrun", streams, 8},
 	{"ktable", streams, 8},
 	{"kstream", streams, 9},
 	{"cep", streams, 10},

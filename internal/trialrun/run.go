@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package trialrun tries a new version of an application on the history of the deployed one. It only reads the deployed
+// cluster: it copies the input to a private broker, runs the new version there, and compares the results.
+//
+// The deployed version keeps running, and its tasks are at different points. So a trial reads a cut (cut.go), which
+// brackets the input that the deployed results reflect, and replays in up to three runs:
+//
+//  1. up to the lower bound. The deployed version must have these results.
+//  2. up to the upper bound. The deployed version may have these results.
+//  3. with all windows closed, because wall-clock time may have closed some in the deployed version.
+//
+// Package rowdiff compares the results. docs/guide/trial.md has the rules for users.
+package trialrun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/trialrun/rowdiff"
+	"github.com/millrace/millrace/processor"
+	"github.com/millrace/millrace/trial"
+)
+
+// The bounds of time.
+const (
+	always int64 = math.MinInt64
+	never  int64 = math.MaxInt64
+)
+
+// Config has the surroundings of a trial.
+type Config struct {
+	trial.Options
+	// Deployed is the cluster of the deployed version. Private is an empty one that creates topics on demand, and deletes
+	// no records.
+	Deployed, Private *kafkaio.Kafka
+	// Engine configures the runs on the private cluster. Its Stores also hold the rows to compare.
+	Engine processor.Config
+	Log    *slog.Logger
+}
+
+// A run is one trial.
+type run struct {
+	Config
+	topology *processor.Topology
+	plan     *plan.Plan
+	flows    flows
+	cut      *cut
+	inputs   []*input
+	results  []*result
+	rows     statestore.BackingStore
+	offsets  offsetMap
+	records  int64 // copied
+
+	mu    sync.Mutex
+	notes []string
+}
+
+// Run runs a trial of t.
+func Run(ctx context.Context, t *processor.Topology, cfg Config) (_ trial.Report, err error) {
+	graph := plan.GraphOf(t)
+	r := &run{Config: cfg, topology: t}
+	if r.plan, err = graph.Build(); err != nil {
+		return trial.Report{}, err
+	}
+	r.flows = newFlows(graph.Nodes)
+	end, err := graph.BeginTrial(&plan.Trial{Calls: cfg.Calls, OriginalOffset: r.offsets.original, WallTimer: r.noteWallTimer})
+	if err != nil {
+		return trial.Report{}, err
+	}
+	defer end()
+	for _, registry := range r.plan.Schemas.Registries() {
+		restore, err := registry.ReadOnly()
+		if err != nil {
+			return trial.Report{}, err
+		}
+		defer restore()
+	}
+	db, err := statestore.BackendOf(cfg.Engine.Stores).Open("trial")
+	if err != nil {
+		return trial.Report{}, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	if r.rows, err = db.Base("rows"); err != nil {
+		return trial.Report{}, err
+	}
+	if slices.ContainsFunc(graph.Nodes, func(n *plan.Node) bool { return n.OwnState }) { // only these can see offsets
+		if r.offsets.gaps, err = db.Base("offsets"); err != nil {
+			return trial.Report{}, err
+		}
+	}
+	for _, step := range []func(context.Context) error{r.survey, r.readDeployed, r.replay, r.readRest} {
+		if err := step(ctx); err != nil {
+			return trial.Report{}, err
+		}
+	}
+	return r.compare(ctx)
+}
+
+// survey reads the state of the deployed cluster, and decides what to copy and to compare.
+func (r *run) survey(ctx context.Context) (err error) {
+	if r.cut, err = r.describeCluster(ctx); err != nil {
+		return err
+	}
+	if r.inputs, err = r.findInputs(); err != nil {
+		return err
+	}
+	r.results = r.findResults()
+	if err := r.takeCut(ctx); err != nil {
+		return err
+	}
+	r.noteLimits()
+	return nil
+}
+
+// readDeployed reads the deployed version's results and the input, before compaction and retention change them.
+func (r *run) readDeployed(ctx context.Context) error {
+	r.Log.Info("reading the deployed results")
+	for i, res := range r.results {
+		if err := r.begin(ctx, res, i); err != nil {
+			return err
+		}
+	}
+	r.Log.Info("copying the input")
+	if err := r.createTopics(ctx); err != nil {
+		return err
+	}
+	return r.copyInputs(ctx, true)
+}
+
+// replay runs the new version, and reads its results after each run.
+func (r *run) replay(ctx context.Context) error {
+	r.Log.Info("running the new version", "records", r.records)
+	c := r.cut
+	first := processor.End{Finish: c.finished && !c.moving}
+	if c.settled != never {
+		first.Time = time.UnixMilli(max(c.settled, 0))
+	}
+	if err := r.runTo(ctx, first, rowdiff.Settled); err != nil {
+		return err
+	}
+	if c.moving {
+		if err := r.copyInputs(ctx, false); err != nil {
+			return err
+		}
+		if err := r.runTo(ctx, processor.End{Finish: c.finished}, rowdiff.Unsettled); err != nil {
+			return err
+		}
+	}
+	if c.finished || !slices.ContainsFunc(r.results, (*result).waitsForTime) {
+		return nil
+	}
+	return r.runTo(ctx, processor.End{Finish: true}, rowdiff.Finishing)
+}
+
+// runTo runs the new version up to an end, and adds its new results with the given origin.
+func (r *run) runTo(ctx context.Context, end processor.End, origin rowdiff.Origin) error {
+	cfg := r.Engine
+	cfg.End = &end
+	app, err := processor.Start(ctx, r.topology, cfg)
+	if err != nil {
+		return err
+	}
+	_, err = app.AwaitEnd(ctx)
+	if closing := app.Close(ctx); err == nil {
+		err = closing
+	}
+	if err = errors.Join(err, r.offsets.failure()); err != nil {
+		return fmt.Errorf("run the new version: %w", err)
+	}
+	return r.readTried(ctx, origin)
+}
+
+// compare judges all rows.
+func (r *run) compare(ctx context.Context) (trial.Report, error) {
+	r.Log.Info("comparing")
+	report, compared := trial.Report{Application: r.plan.App, Records: r.records}, int64(0)
+	for _, res := range r.results {
+		if res.Skipped == "" {
+			if err := res.join.Compare(ctx, res.visitor(r.OnDifference)); err != nil {
+				return trial.Report{}, fmt.Errorf("compare %s: %w", res.Name, err)
+			}
+		}
+		report.Results, compared = append(report.Results, res.Result), compared+res.Equal+res.Differences()
+	}
+	if report.Notes = r.notes; compared == 0 {
+		return report, trial.ErrNothingCompared
+	}
+	return report, nil
+}
