@@ -92,7 +92,10 @@ func (r *run) takeCut(ctx context.Context) (err error) {
 	if r.chooses() {
 		others = slices.DeleteFunc(slices.Collect(maps.Keys(c.topics)), r.plan.Private)
 	}
-	if c.committed, err = r.Deployed.AllCommitted(ctx, false); err != nil {
+	if c.committed, err = r.Deployed.AllCommitted(ctx, false); err == nil && len(c.committed) == 0 {
+		c.committed, err = r.Deployed.AllCommitted(ctx, true) // the first commit may be under way
+	}
+	if err != nil {
 		return err
 	}
 	if len(c.committed) == 0 {
