@@ -119,7 +119,7 @@ func memoryOf(st *plan.Store) int64 {
 	case windowspec.Time(w.Calendar).IsCalendar():
 		return w.Size + 2*time.Hour.Milliseconds() // a change of the clocks lengthens a window
 	}
-	return w.Size
+	return w.Size + 1 // a sliding window may begin right after a record
 }
 
 // updates reports whether a sink writes the successive values of rows, whose number and order may vary between runs. The
