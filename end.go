@@ -62,6 +62,8 @@ func (s *settings) runToEnd(ctx context.Context, t *processor.Topology, cfg Conf
 	outcome := "stopped at the end after %s; a later start continues"
 	if end.Finish {
 		outcome = "finished in %s"
+	} else if s.files.wanted() {
+		outcome = "stopped at the end after %s; open windows are left out"
 	}
 	_, err = fmt.Fprintf(os.Stderr, "%s: "+outcome+"\n%s", t.ApplicationID(), time.Since(began).Round(100*time.Millisecond), summary)
 	return err

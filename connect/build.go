@@ -13,7 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/app/options"
 	"github.com/millrace/millrace/internal/app/suggest"
 )
 

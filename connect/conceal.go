@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/app/options"
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 )
 

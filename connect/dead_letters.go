@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/app/options"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 )
 

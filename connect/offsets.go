@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/app/options"
 	"github.com/millrace/millrace/internal/kafka/connectstatus"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )

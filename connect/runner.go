@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect/internal/group"
-	"github.com/millrace/millrace/connect/internal/options"
 	"github.com/millrace/millrace/connect/internal/table"
+	"github.com/millrace/millrace/internal/app/options"
 	"github.com/millrace/millrace/internal/kafka/connectstatus"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/app/options"
 	"github.com/millrace/millrace/internal/dsl/topicdef"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/convert"
-	"github.com/millrace/millrace/connect/internal/options"
 	"github.com/millrace/millrace/connect/transform"
+	"github.com/millrace/millrace/internal/app/options"
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 	"github.com/millrace/millrace/internal/testkit/connecttest"
 	"github.com/millrace/millrace/registry"

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/encoding/formats"
 )
 
 // A checkpoint records how far the source has read a file, and how to recognize the file again. It is stored as the

@@ -24,7 +24,8 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/file"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/connect/internal/sourcefile"
+	"github.com/millrace/millrace/internal/encoding/formats"
 	"github.com/millrace/millrace/internal/testkit"
 )
 
@@ -302,14 +303,14 @@ func read(name, text string, growing bool, from formats.Position) ([]string, for
 		out.values = append(out.values, "!"+cause.Error())
 		return nil
 	}}
-	r := formats.NewReader(task, formats.Of(formats.Auto, name), file.Reading{Text: []string{"*"}, Repeats: "keep", Separator: ",", HeaderLine: 1})
+	r := formats.NewReader(task.Log, formats.Of(formats.Auto, name), file.Reading{Text: []string{"*"}, Repeats: "keep", Separator: ",", HeaderLine: 1})
 	if name == "auto.csv" {
-		r = formats.NewReader(task, formats.Auto, file.Reading{})
+		r = formats.NewReader(task.Log, formats.Auto, file.Reading{})
 	}
 	if err := r.Open(formats.File{Name: name, Content: strings.NewReader(text), Growing: growing}, from, true); err != nil {
 		return nil, from, err
 	}
-	err := r.Send(background, &out, func() error { return nil })
+	err := r.Send(background, sourcefile.Output(task, &out), func() error { return nil })
 	return out.values, r.Position(), err
 }
 

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/internal/encoding/formats"
 )
 
 // An entry is a file that the source has found under its configured path.
@@ -100,14 +102,7 @@ func (s selection) has(name string) bool {
 		return name == s.name
 	}
 	match, _ := filepath.Match(s.pattern, name) // interpret has checked it
-	return match && (!temporary(name) || temporary(s.pattern))
-}
-
-// temporary reports whether a name belongs to a hidden file, or to a temporary file of an editor or a download.
-func temporary(name string) bool {
-	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "~$") || strings.HasSuffix(name, "~") ||
-		slices.Contains([]string{".tmp", ".part", ".partial", ".filepart", ".crdownload", ".swp"}, filepath.Ext(name)) ||
-		name == "Thumbs.db" || name == "desktop.ini"
+	return match && (!formats.Temporary(name) || formats.Temporary(s.pattern))
 }
 
 func appendFolder(files []entry, folder string, chosen selection) ([]entry, error) {
@@ -127,7 +122,7 @@ func appendFolder(files []entry, folder string, chosen selection) ([]entry, erro
 	}
 	for _, name := range names {
 		named := chosen.has(name)
-		if !named && (temporary(name) || !hasStem(name, stems)) {
+		if !named && (formats.Temporary(name) || !hasStem(name, stems)) {
 			continue
 		}
 		path := filepath.Join(folder, name)

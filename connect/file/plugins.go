@@ -6,7 +6,7 @@ import (
 	"context"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/encoding/formats"
 )
 
 // Plugins returns the "file" source and sink, and the "filestream" connectors, which are compatible with Kafka

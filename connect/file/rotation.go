@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/encoding/formats"
 )
 
 // An observation is the state in which a task last saw a file that matches the source's path. Even an empty file has

@@ -20,7 +20,7 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/fileopt"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/encoding/formats"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 

@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/connect/internal/sourcefile"
+	"github.com/millrace/millrace/internal/encoding/formats"
 )
 
 // stdinPath is the path that means standard input.
@@ -54,11 +55,11 @@ func (p *pipe) send(ctx context.Context, s Source, task *connect.Task, out conne
 	if s.Follow {
 		f.Paused = in.paused
 	}
-	reader := formats.NewReader(task, s.Format, s.Reading)
+	reader := formats.NewReader(task.Log, s.Format, s.Reading)
 	if err := reader.Open(f, formats.Position{}, false); err != nil {
 		return err
 	}
-	if err := reader.Send(ctx, out, func() error { return out.Mark(connect.PartOf("filename", stdinPath), nil) }); err != nil {
+	if err := reader.Send(ctx, sourcefile.Output(task, out), func() error { return out.Mark(connect.PartOf("filename", stdinPath), nil) }); err != nil {
 		return err
 	}
 	return out.Commit()

@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/connect/internal/sourcefile"
+	"github.com/millrace/millrace/internal/encoding/formats"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
@@ -42,7 +43,7 @@ func newWatch(s Source, task *connect.Task, out connect.Output) *watch {
 		s.birth = birth
 	}
 	return &watch{
-		Source: s, task: task, out: out, reader: formats.NewReader(task, s.Format, s.Reading),
+		Source: s, task: task, out: out, reader: formats.NewReader(task.Log, s.Format, s.Reading),
 		checkpoints: &checkpoints{out: out, marked: map[connect.Part]checkpoint{}}, seen: map[string]visit{},
 	}
 }
@@ -263,7 +264,7 @@ func (w *watch) send(ctx context.Context, f *opened, id identity, moved *checkpo
 			return err
 		}
 	}
-	err := w.reader.Send(ctx, w.out, func() error { return mark(false) })
+	err := w.reader.Send(ctx, sourcefile.Output(w.task, w.out), func() error { return mark(false) })
 	if _, ok := errors.AsType[*formats.FileError](err); err != nil && !ok {
 		return err
 	}

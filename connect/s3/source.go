@@ -14,8 +14,9 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/fileopt"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/connect/internal/sourcefile"
 	"github.com/millrace/millrace/connect/s3/internal/columnar"
+	"github.com/millrace/millrace/internal/encoding/formats"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
@@ -65,7 +66,7 @@ func (s Source) Read(ctx context.Context, task *connect.Task, out connect.Output
 		return err
 	}
 	defer b.close()
-	sc := &scan{s, task, out, b, formats.NewReader(task, s.Format, s.Reading), formats.NewKeys(s.Key), map[string]string{}, map[string]string{}}
+	sc := &scan{s, task, out, b, formats.NewReader(task.Log, s.Format, s.Reading), formats.NewKeys(s.Key), map[string]string{}, map[string]string{}}
 	for {
 		found, err := sc.round(ctx)
 		switch {
@@ -194,7 +195,7 @@ func (s *scan) sendText(ctx context.Context, name string, content *download, at 
 		return err
 	}
 	defer func() { at.Position = s.reader.Position() }()
-	return s.reader.Send(ctx, s.out, func() error {
+	return s.reader.Send(ctx, sourcefile.Output(s.task, s.out), func() error {
 		return s.out.Mark(part, place{Position: s.reader.Position(), ETag: at.ETag})
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connect"
-	"github.com/millrace/millrace/connect/internal/options"
+	"github.com/millrace/millrace/internal/app/options"
 	"github.com/millrace/millrace/internal/encoding/jsondoc"
 	"github.com/millrace/millrace/internal/testkit/kafkatest"
 )

@@ -8,6 +8,12 @@
 //	go run ./examples/rides/feed --span 6h --speed 600
 //	kcat -C -b 127.0.0.1:9092 -t city-hours -f '%k %s\n'
 //
+// It also runs over files, and then exits:
+//
+//	go run ./examples/rides/feed --span 72h --dir history
+//	go run ./examples/rides --input trips=history/trips --input drivers=history/drivers --input cities=history/cities \
+//		--output city-hours=hours.csv
+//
 // All operators use the event time in the records' values. Trips and pings may be out of order by up to the grace
 // period. The tables keep no history, so a delayed trip can be joined with a driver's row that is newer than the trip.
 // A table with [ktable.Versioned] would prevent that.

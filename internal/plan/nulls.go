@@ -63,7 +63,7 @@ func (g *Graph) nullUser(source *Node, keep []string, settles func(n, user *Node
 		if !n.Internal && !slices.Contains(routers, n.Op) && !slices.Contains(keep, n.Op) {
 			user = cmp.Or(user, n)
 		}
-		next := g.successors(n)
+		next := g.Successors(n)
 		if len(next) == 0 && n.Op != "branch" || slices.Contains(aggregations, n.Op) || slices.Contains(combine, n.Op) {
 			return user
 		}
@@ -77,8 +77,8 @@ func (g *Graph) nullUser(source *Node, keep []string, settles func(n, user *Node
 	return visit(source, nil)
 }
 
-// successors returns the children of a node, or the sources of the repartition topic that it writes.
-func (g *Graph) successors(n *Node) []*Node {
+// Successors returns the children of a node, or the sources of the repartition topic that it writes.
+func (g *Graph) Successors(n *Node) []*Node {
 	if n.Kind != Sink || !n.Internal {
 		return n.Children
 	}

@@ -44,7 +44,7 @@ type tombstoneWalk struct {
 }
 
 func (w *tombstoneWalk) children(p tombstonePath) {
-	for _, p.at = range w.graph.successors(p.at) {
+	for _, p.at = range w.graph.Successors(p.at) {
 		if !w.seen[p] && !slices.Contains(combine, p.at.Op) {
 			w.seen[p] = true
 			w.visit(p)

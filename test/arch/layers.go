@@ -82,6 +82,8 @@ var layers = []layer{
 	{"console", streams, 11},
 	{"connect", streams, 11},
 	{"internal/encoding/envelope", streams, 11},
+	{"internal/encoding/formats", streams, 11},
+	{"internal/filetopic", streams, 11},
 	{"mirror", streams, 11},
 
 	{"broker", bundled, 0},

@@ -11,8 +11,8 @@ import (
 
 	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/connect/internal/formats"
 	"github.com/millrace/millrace/connect/internal/rows"
+	"github.com/millrace/millrace/internal/encoding/formats"
 )
 
 // A shaper converts a record to a row of an output file. A row is JSON without a line break.

@@ -29,8 +29,12 @@ type Text struct {
 	// types it is JSON, with or without quotes.
 	FromText func(text string) ([]byte, error)
 
+	serde    *Untyped
 	encoding storeformat.Encoding
 }
+
+// Serde returns the serde that t was created from. It is nil for [Guess].
+func (t Text) Serde() *Untyped { return t.serde }
 
 // Encoding returns the versions of the serde that t was created from.
 func (t Text) Encoding() storeformat.Encoding { return t.encoding }
@@ -44,7 +48,7 @@ func (u Untyped) Text() Text {
 		return Text{}
 	}
 	text := texter{&u, u.Type.Reflect()}.text()
-	text.encoding = u.Encoding()
+	text.serde, text.encoding = &u, u.Encoding()
 	return text
 }
 

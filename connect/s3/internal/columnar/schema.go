@@ -15,7 +15,7 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/encoding/formats"
 )
 
 const (

@@ -13,8 +13,11 @@ import (
 	"github.com/parquet-go/parquet-go/compress"
 
 	"github.com/millrace/millrace/connect/change"
-	"github.com/millrace/millrace/connect/internal/formats"
+	"github.com/millrace/millrace/internal/encoding/formats"
 )
+
+// groupRows limits a row group, which the library holds in memory.
+const groupRows = 1 << 19
 
 // Write writes rows to out as one Parquet file. [Schemas.Fit] must have returned s for every row. A column that has had
 // only nulls is left out, because its type is still unknown and a guess could conflict with later files. The
@@ -26,7 +29,8 @@ func (s *Schema) Write(out io.Writer, rows iter.Seq[[]byte], compression string)
 	}
 	typed := newSchema(columns, s.declared)
 	// Use version 1 pages with plain encoding, which every Parquet reader supports.
-	w := parquet.NewWriter(out, typed.parquet(), parquet.Compression(codec(compression)), parquet.DataPageVersion(1))
+	w := parquet.NewWriter(out, typed.parquet(), parquet.Compression(codec(compression)), parquet.DataPageVersion(1),
+		parquet.MaxRowsPerRowGroup(groupRows))
 
 	const batchValues = 1 << 14
 	var (

@@ -5,6 +5,7 @@ package formats
 import (
 	"bytes"
 	"slices"
+	"strings"
 )
 
 // An evidence accumulates what the cells of one CSV column reveal about the column's type, which is called its kind.
@@ -38,6 +39,9 @@ func (e evidence) result(key bool) kind {
 
 // findKinds infers the kinds of a table's columns from a sample and from earlier files with the same header.
 func (r *Reader) findKinds(s sample, t Table) string {
+	if slices.Contains(r.options.Text, "*") {
+		return strings.Repeat(string(kindText), len(t.Columns))
+	}
 	columns, allQuoted := r.gather(s, t)
 	earlier := r.kinds[t.header()]
 	kinds := make([]byte, len(columns))
@@ -59,7 +63,7 @@ func (r *Reader) findKinds(s sample, t Table) string {
 
 // explainText logs why a column that looks numeric is treated as text, unless that is clearly intended.
 func (r *Reader) explainText(column string, e evidence, allQuoted bool) {
-	log := r.task.Log.With("file", r.file.Name, "column", column, "line", e.line, "cell", e.cell)
+	log := r.log.With("file", r.file.Name, "column", column, "line", e.line, "cell", e.cell)
 	switch {
 	case e.code || e.line == 0 || e.quoted && !allQuoted:
 	case e.quoted:

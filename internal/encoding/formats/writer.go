@@ -82,8 +82,8 @@ func (w *CSVWriter) AddHeader(head []byte) error {
 	for header := range s.rows() {
 		for i, c := range header.cells {
 			name := c.appendText(nil)
-			if !w.Formulas && len(name) > 1 && name[0] == '\'' && formula(name[1:]) {
-				name = name[1:]
+			if !w.Formulas {
+				name = Unescaped(name)
 			}
 			if w.AddColumn(string(name)); len(w.columns) <= i {
 				return fmt.Errorf("its header has the column %q twice", name)
@@ -164,6 +164,14 @@ func formula(text []byte) bool {
 	}
 	signed := text[0] == '+' || text[0] == '-'
 	return strings.IndexByte("=@\t\r", text[0]) >= 0 || signed && len(bytes.TrimLeft(text[1:], "0123456789., ")) > 0
+}
+
+// Unescaped removes the apostrophe that a [CSVWriter] puts before text that looks like a formula.
+func Unescaped(text []byte) []byte {
+	if len(text) > 1 && text[0] == '\'' && formula(text[1:]) {
+		return text[1:]
+	}
+	return text
 }
 
 func appendQuoted(dst []byte, prefix string, text []byte) []byte {

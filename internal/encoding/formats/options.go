@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package formats reads and writes files of records in the formats lines, CSV and JSON, including the variants that
-// people and programs commonly produce. The file and S3 connectors share it.
+// people and programs commonly produce. The file and S3 connectors and file runs share it.
 //
 // A [Reader] sends a file's records from a [Position], and detects changes to the text before that position. It guesses
 // only where a wrong guess loses no data: a cell that may or may not be a number stays text.
@@ -87,4 +87,11 @@ func Of(format, name string) string {
 		}
 	}
 	return Lines
+}
+
+// Temporary reports whether a name belongs to a hidden file, or to a temporary file of an editor or a download.
+func Temporary(name string) bool {
+	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "~$") || strings.HasSuffix(name, "~") ||
+		slices.Contains([]string{".tmp", ".part", ".partial", ".filepart", ".crdownload", ".swp"}, path.Ext(name)) ||
+		name == "Thumbs.db" || name == "desktop.ini"
 }

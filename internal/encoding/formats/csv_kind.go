@@ -4,6 +4,7 @@ package formats
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
 	"github.com/millrace/millrace/connect/fileopt"
@@ -166,3 +167,25 @@ func digits(text []byte) (n int) {
 	}
 	return n
 }
+
+// ErrAmbiguous means that a number's only mark may be a decimal mark or a thousands separator.
+var ErrAmbiguous = errors.New("its mark may separate decimals or thousands: set csv.decimal to point or comma")
+
+// AppendNumber appends a cell of the open CSV file as a JSON number, for a caller that knows the column's type. It
+// follows the file's decimal mark. It reports whether it has recognized a number.
+func (r *Reader) AppendNumber(dst, text []byte) (_ []byte, ok bool, _ error) {
+	if r.rows == nil || len(text) == 0 {
+		return dst, false, nil
+	}
+	switch out, k, sure := r.rows.spelling.appendNumber(dst, text); {
+	case k == kindText:
+		return dst, false, nil
+	case !sure:
+		return dst, false, ErrAmbiguous
+	default:
+		return out, true, nil
+	}
+}
+
+// ReadsPoint reports whether a point can be the decimal mark of the open CSV file.
+func (r *Reader) ReadsPoint() bool { return r.rows == nil || r.rows.spelling.decimalMark('.') }

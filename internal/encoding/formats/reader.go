@@ -7,17 +7,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/connect"
 	"github.com/millrace/millrace/connect/fileopt"
 )
+
+// An Output receives the records of a [Reader]. Its functions must not retain their arguments.
+type Output struct {
+	// Send receives a record. An error ends the reading, and gets the file's name and the line.
+	Send func(key, value []byte) error
+	// Reject receives the text of an unreadable record. It returns nil to skip the record.
+	Reject func(raw []byte, cause error) error
+}
 
 // A Reader sends the records of files, one file at a time. It allocates nothing per record.
 type Reader struct {
 	options fileopt.Reading
 	option  string // the configured format, which may be Auto
-	task    *connect.Task
+	log     *slog.Logger
 	keys    *Keys
 	kinds   map[string]string // column kinds of earlier files, by header
 
@@ -32,9 +40,9 @@ type Reader struct {
 	value []byte
 }
 
-// NewReader returns a reader for a task. [Check] must have passed.
-func NewReader(task *connect.Task, format string, o fileopt.Reading) *Reader {
-	return &Reader{options: o, option: format, task: task, keys: NewKeys(o.Key), kinds: map[string]string{}}
+// NewReader returns a reader that logs its guesses. [Check] must have passed.
+func NewReader(log *slog.Logger, format string, o fileopt.Reading) *Reader {
+	return &Reader{options: o, option: format, log: log, keys: NewKeys(o.Key), kinds: map[string]string{}}
 }
 
 // Open switches to a file at a position. The zero Position is the start. If the text before the position has changed
@@ -99,7 +107,7 @@ func (r *Reader) Unterminated() bool {
 // Send sends the rest of the open file to out, and rejects unreadable records. Between reads it calls the function
 // mark, in which the caller stores [Reader.Position]. The caller must store the final position itself, after Send
 // returns. An error that affects the whole file is a [*FileError].
-func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error) error {
+func (r *Reader) Send(ctx context.Context, out Output, mark func() error) error {
 	if ready, err := r.prepare(); err != nil || !ready {
 		return err
 	}
@@ -126,7 +134,7 @@ func (r *Reader) Send(ctx context.Context, out connect.Output, mark func() error
 // sendPlainLines is a fast path that sends all complete lines in the buffer, if they are all UTF-8 and end with a bare
 // "\n". It checks this once per buffer instead of once per line. If the check fails, it sends nothing, and
 // [Reader.next] handles the lines.
-func (r *Reader) sendPlainLines(out connect.Output) error {
+func (r *Reader) sendPlainLines(out Output) error {
 	rest := r.rest()
 	if r.format != Lines || r.charset.decoder != nil || r.at.line == 0 || !bytes.HasPrefix(rest, []byte("\n")) {
 		return nil
@@ -142,7 +150,7 @@ func (r *Reader) sendPlainLines(out connect.Output) error {
 			continue
 		}
 		r.done = r.at
-		if err := out.Send(connect.Record{Value: line}); err != nil {
+		if err := out.Send(nil, line); err != nil {
 			return r.inLine(r.at.line, err)
 		}
 	}
@@ -218,18 +226,18 @@ func (r *Reader) wholeWithoutEnd(text []byte) bool {
 var errGrown = errors.New("it was sent before its writer had finished it, so that record is cut short: " +
 	"set errors.tolerance=all to skip the rest, and follow=true for files that are being written")
 
-func (r *Reader) send(out connect.Output, raw []byte, line int64) error {
+func (r *Reader) send(out Output, raw []byte, line int64) error {
 	if r.grown {
-		return r.task.Reject(connect.Record{Value: raw}, r.inLine(line, errGrown))
+		return out.Reject(raw, r.inLine(line, errGrown))
 	}
-	record, err := r.record(raw, line)
+	key, value, err := r.record(raw, line)
 	switch {
 	case err == nil:
-		return r.inLine(line, out.Send(record))
+		return r.inLine(line, out.Send(key, value))
 	case errors.Is(err, errHeaderAgain):
 		return nil
 	}
-	return r.task.Reject(connect.Record{Value: raw}, r.inLine(line, err))
+	return out.Reject(raw, r.inLine(line, err))
 }
 
 // inLine adds the file name and line number to a record's error.
@@ -240,19 +248,19 @@ func (r *Reader) inLine(line int64, err error) error {
 	return fmt.Errorf("%s, line %d: %w", r.file.Name, line, err)
 }
 
-func (r *Reader) record(raw []byte, line int64) (record connect.Record, _ error) {
+func (r *Reader) record(raw []byte, line int64) (key, value []byte, _ error) {
 	decoded, err := r.charset.decode(raw)
 	switch {
 	case r.format == Lines && err != nil:
 		if !r.stray {
-			r.task.Log.Warn("a line is sent as bytes, since "+err.Error(), "file", r.file.Name, "line", line)
+			r.log.Warn("a line is sent as bytes, since "+err.Error(), "file", r.file.Name, "line", line)
 		}
 		r.stray = true
-		return connect.Record{Value: raw}, nil // keep invalid bytes in logs intact
+		return nil, raw, nil // keep invalid bytes in logs intact
 	case r.format == Lines:
-		return connect.Record{Value: decoded}, nil
+		return nil, decoded, nil
 	case err != nil:
-		return record, err
+		return nil, nil, err
 	case r.format == CSV:
 		if &decoded[0] != &raw[0] {
 			r.rows.row.split(decoded, r.rows.separator)
@@ -261,10 +269,10 @@ func (r *Reader) record(raw []byte, line int64) (record connect.Record, _ error)
 	default:
 		r.value, err = appendValue(r.value[:0], decoded, r.format)
 	}
-	if record.Value = r.value; err == nil {
-		record.Key, err = r.keys.Of(r.value)
+	if err == nil {
+		key, err = r.keys.Of(r.value)
 	}
-	return record, err
+	return key, r.value, err
 }
 
 func (r *Reader) finish() error {

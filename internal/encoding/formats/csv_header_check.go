@@ -39,7 +39,7 @@ func checkHeader(titles, rows []sampled) error {
 // reportHeader logs the chosen header. It logs a warning if title lines are skipped. It also warns, once for each
 // distinct header, if the header looks like any other row and was chosen only because it comes first.
 func (r *Reader) reportHeader(t Table, titles, rows []sampled) {
-	log := r.task.Log.With("file", r.file.Name, "line", rows[0].line, "columns", t.Columns)
+	log := r.log.With("file", r.file.Name, "line", rows[0].line, "columns", t.Columns)
 	_, known := r.kinds[t.header()]
 	switch {
 	case len(titles) > 0:
