@@ -32,6 +32,12 @@ func DueKey(at int64, step int, partition int32) Key {
 	return Key{Time: at, Source: -1, Partition: int32(step), Offset: int64(partition)}
 }
 
+// FinishKey returns the key of the results that a task emits in a step of a run after time has ended. They sort after
+// the results of all timers, and their time advances no watermark.
+func FinishKey(step int, partition int32) Key {
+	return Key{Time: math.MaxInt64 - 1, Partition: int32(step), Offset: int64(partition)}
+}
+
 // Set copies a key field by field. An assignment would stall the CPU if the fields of from were just written.
 func (k *Key) Set(from *Key) {
 	k.Time, k.Source, k.Partition, k.Offset, k.Path = from.Time, from.Source, from.Partition, from.Offset, from.Path

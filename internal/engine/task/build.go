@@ -51,7 +51,9 @@ func New(cfg Config) (*Task, error) {
 	if err := t.build(cfg.Sub.Nodes); err != nil {
 		return nil, fmt.Errorf("task %s: %w", t.id, err)
 	}
-	t.chunks.resume(t.saved.committed, &t.clocks)
+	if t.chunks.resume(t.saved.committed, &t.clocks); t.chunks.pending && t.end.finished > 0 {
+		t.placeResults(t.end.finished + 1)
+	}
 	if err := t.saved.checkKeyIDs(cfg.Sub, len(t.stores) > 0); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/assign"
 	"github.com/millrace/millrace/internal/engine/ending"
+	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -37,7 +38,9 @@ func (t *Task) Follow(run *ending.Run) {
 	if run.ID != t.end.run.ID {
 		t.beginRun(run)
 	}
-	t.end.run, t.end.step = run, run.Step
+	if t.end.run, t.end.step = run, run.Step; run.Step >= ending.Settling {
+		t.sweeps.hurry()
+	}
 }
 
 // beginRun applies the ends of a run to the inputs.
@@ -68,6 +71,7 @@ func (t *Task) checkNotFinished(in *input) error {
 func (t *Task) doStep() error {
 	e := &t.end
 	if n := t.cfg.Finishes.At(e.step); n != nil && e.step > e.finished && slices.Contains(t.cfg.Sub.Nodes, n) {
+		t.placeResults(e.step)
 		if err := t.clocks.finish(n); err != nil || t.chunks.pending {
 			return err
 		}
@@ -78,6 +82,15 @@ func (t *Task) doStep() error {
 	return nil
 }
 
+// placeResults gives the results of a step their place in event-time order. Until time has ended, they follow the last
+// record, because the results of timers are still to come.
+func (t *Task) placeResults(step ending.Step) {
+	n, key := t.cfg.Finishes.At(step), order.FinishKey(int(step), t.id.Partition)
+	if n != nil && t.cfg.Finishes.TimeHasEnded(step) && t.order.cause.key != key {
+		t.order.cause = cause{key: key, stage: t.cfg.Sub.StageAt(n)}
+	}
+}
+
 // isEnding reports whether all input has been read. Wall-clock punctuations then stop, or the run might never settle.
 // They continue while records wait for a retry.
 func (t *Task) isEnding() bool { return t.end.step >= ending.Settling && !t.awaitsRetries() }
@@ -86,9 +99,10 @@ func (t *Task) awaitsRetries() bool {
 	return t.end.run.Goal.Finish && slices.ContainsFunc(t.retries, func(r *retries) bool { return r.waiting.Load() > 0 })
 }
 
-// isSettled reports whether the task has nothing to do in the current step, unless it gets another record.
+// isSettled reports whether the task has nothing to do in the current step, unless it gets another record. That
+// includes sweeps: whether a result of the next step meets an earlier row of a table must not depend on their timing.
 func (t *Task) isSettled() bool {
-	return t.isEnding() && t.end.done == t.end.step && !t.chunks.pending &&
+	return t.isEnding() && t.end.done == t.end.step && !t.chunks.pending && !slices.ContainsFunc(t.sweeps.all, (*sweep).hasRows) &&
 		!slices.ContainsFunc(t.timers.all, func(x *timer) bool { return x.due() <= x.reach.Time })
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine/ending"
+	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
 )
 
@@ -36,6 +37,21 @@ func (in *input) endAt(offset, time int64) {
 func (in *input) cut() {
 	in.end.aside = &batchState{in.buf, in.fetched, in.done}
 	in.buf, in.fetched, in.done, in.decoded = nil, nil, 0, false
+}
+
+// cutByTime ends an input before a record that proves that event time has reached the end. The results that are due
+// by then belong before the end, so timers learn of that time as they would from the record.
+func (in *input) cutByTime(trusted int64) {
+	if in.cut(); in.at > trusted {
+		return
+	}
+	in.announced = in.end.time
+	for _, x := range in.timers {
+		if x.Origins == nil && x.reach.Time < in.end.time {
+			x.reach = order.Reach{Time: in.end.time, Seen: in.seen, Settled: order.Always}
+			x.goal = x.reach
+		}
+	}
 }
 
 // endsByOffset reports whether the next record of an input is at or after its end offset.
@@ -71,7 +87,10 @@ func (in *input) beforeEnd(run int) int {
 
 // hasEnded reports whether an input has processed all records before its end.
 func (ins *Inputs) hasEnded(in *input) bool {
-	if in.end.aside != nil || in.end.bounded && in.next.Offset >= in.end.offset {
+	if in.end.aside != nil { // the readers of ordered topics wait only for timers with Origins
+		return !slices.ContainsFunc(in.timers, func(x *timer) bool { return x.Origins == nil && x.due() <= in.announced })
+	}
+	if in.end.bounded && in.next.Offset >= in.end.offset {
 		return true
 	}
 	return slices.ContainsFunc(ins.live, func(b *input) bool { return b.backlog && b.shownTopic == in.topic && b.end.aside != nil })

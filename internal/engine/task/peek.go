@@ -22,7 +22,7 @@ func (rp *recordPath) peek(in *input) (_ int64, ok bool, err error) {
 		in.at = in.checkOutlier(in.at, rp.wall.trusted)
 	}
 	if ok && in.endsByTime() {
-		in.cut()
+		in.cutByTime(rp.wall.trusted)
 		return 0, false, nil
 	}
 	return in.at, ok, err

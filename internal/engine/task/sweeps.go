@@ -73,6 +73,13 @@ func (sw *sweeper) add(reader *plan.Node, run func(*order.Key) (bool, error)) {
 
 func (s *sweep) hasRows() bool { return s.pending || s.highest != order.MinKey }
 
+// hurry lets the next passes begin at once.
+func (sw *sweeper) hurry() {
+	for _, s := range sw.all {
+		s.notYet = 0
+	}
+}
+
 // runDue runs the next part of each pass that is due. The inputs must have been peeked at.
 func (sw *sweeper) runDue() error {
 	for _, s := range sw.all {

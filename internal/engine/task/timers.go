@@ -124,7 +124,7 @@ func (ts *timerSet) next(s *stage, in *input) (_ *timer, held bool) {
 				return x, false
 			}
 			return nil, true
-		case x.Origins == nil && x.reach.Time == plan.NoTime: // it has a reach only once time has ended
+		case x.Origins == nil && x.reach.Time == plan.NoTime: // it has a reach only at the end of its input
 		case key.Time > x.reach.Time:
 			passes = min(passes, x.reach.Settled)
 		case !waits && key.Time <= x.goal.Time && x.goal.Seen <= passes && ts.isDrained(x) && ts.merge.hasPassed(s, key, x.goal.Seen):
