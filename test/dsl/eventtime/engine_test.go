@@ -26,6 +26,7 @@ type site struct {
 	policies  plan.Policies
 	end       *ending.Goal
 	guarantee engine.Guarantee
+	memory    int64
 }
 
 func newSite(t *testing.T, partitions int32, inputs ...string) *site {
@@ -45,7 +46,9 @@ func (s *site) start(topology *processor.Topology) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	app, err := engine.Start(context.Background(), p, engine.Config{Connect: s.Connect, Workers: 2, Log: quiet, Policies: s.policies, End: s.end, Guarantee: s.guarantee})
+	app, err := engine.Start(context.Background(), p, engine.Config{
+		Connect: s.Connect, Workers: 2, Log: quiet, Policies: s.policies, End: s.end, Guarantee: s.guarantee, MemoryLimit: s.memory,
+	})
 	if err != nil {
 		s.t.Fatal(err)
 	}
