@@ -14,6 +14,7 @@
 //	worker*.go      the workers: processing, punctuation, flushing, restarts, moves between workers
 //	commit*.go      the commit protocol and transactions
 //	watermarks*.go  watermarks, which restore event-time order after a repartition topic
+//	end*.go         runs to an end of the input
 //	topics*.go      creating, checking and watching topics
 //	store*.go       checks that a store's format and fields match its data
 //	query*.go       access to stores for queries and snapshots
@@ -31,7 +32,7 @@
 //	committer      one per worker: waits for acknowledgements, then commits the offsets
 //	taskStarter    one per starting task: opens and restores its stores
 //	prober         requests the end offsets of idle inputs
-//	watermarker    computes watermarks while tasks wait for them
+//	watermarker    computes watermarks while tasks wait for them, and drives a run to an end
 //	watcher        detects source topics that were created, deleted or given more partitions
 //	failover       removes dead instances from the group
 //	stallDetector  reports tasks that have input and do not commit

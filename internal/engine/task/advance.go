@@ -9,7 +9,8 @@ import (
 )
 
 // The test driver advances event time for a whole application, one operator at a time, upstream first. Each operator
-// then receives all earlier results before its own time moves. This requires that Config.ChunkRows is 0.
+// then receives all earlier results before its own time moves. This requires that Config.ChunkRows is 0. A run to an
+// end finishes the operators in the same way, but in chunks.
 
 // advance implements [Task.Advance].
 func (ck *operatorClocks) advance(n *plan.Node, to int64) error {

@@ -15,6 +15,7 @@
 //	Continue   in place of Run, while the task is Unfinished
 //	Punctuate  when the time that NextWall returns has come
 //	Collect    when a job of the Pool has run
+//	Follow     with the state of a run to an end, if the input is bounded
 //	Seal       at a commit, to freeze the changes since the previous commit for the changelogs
 //	Commit     with the same changes, once the offsets are committed
 //
@@ -61,6 +62,7 @@
 //	punctuator      punctuate.go        periodic functions
 //	sweeper         sweeps.go           dropping old rows once a slower stage has passed them
 //	pauseHooks      pauses.go           work that waits for a pause in the input
+//	endState        end.go              the steps of a run to an end; end_input.go cuts the inputs
 //	chunker         chunks.go           commits between the results of one record
 //	orderingQueues  ordering_queues.go  the order downstream of concurrent operators; calls.go schedules their calls
 //
