@@ -164,6 +164,7 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, monit
 	mux.HandleFunc("GET "+application.SnapshotPath, c.copies.Begin)
 	mux.HandleFunc("GET "+application.SnapshotPath+"/{snapshot}/tasks/{task}", c.copies.Task)
 	mux.HandleFunc("GET "+application.SnapshotPath+"/{snapshot}/files/{file}", c.copies.File)
+	mux.Handle("POST "+application.HoldPath, http.NewCrossOriginProtection().Handler(http.HandlerFunc(c.copies.Hold)))
 	stores := application.NewStores(app)
 	mux.HandleFunc("GET /api/stores", stores.List)
 	mux.HandleFunc("GET /api/stores/{store}/count", stores.Count)

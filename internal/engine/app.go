@@ -37,6 +37,7 @@ type App struct {
 	done     chan struct{} // closed last of all
 	wg       sync.WaitGroup
 	paused   atomic.Bool
+	holds    atomic.Int32 // see App.Hold
 
 	member     kafkaio.Member                    // set under mu by the control goroutine
 	assignment atomic.Pointer[assign.Assignment] // the latest assignment

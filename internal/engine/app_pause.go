@@ -17,6 +17,10 @@ func (a *App) Resume() {
 		return
 	}
 	a.log.Info("resumed")
+	a.wakeWorkers()
+}
+
+func (a *App) wakeWorkers() {
 	select {
 	case <-a.joined:
 		for _, w := range a.workers.all {
@@ -28,3 +32,6 @@ func (a *App) Resume() {
 
 // Paused reports whether the instance is paused.
 func (a *App) Paused() bool { return a.paused.Load() }
+
+// isStill reports whether tasks must not process anything, because of [App.Pause] or [App.Hold].
+func (a *App) isStill() bool { return a.paused.Load() || a.holds.Load() > 0 }

@@ -18,8 +18,9 @@ import (
 // does not apply to a write that publishLayout requires.
 const layoutTimeout = 5 * time.Second
 
-// checkRescale fails if a rescale (a change of the partition count) is unfinished, if producers still use the old
-// count, or if stored types have lost fields. It returns all topics of the cluster, and the stored layout, if any.
+// checkRescale fails if a rescale (a change of the partition count) or a return to a savepoint is unfinished, if
+// producers still use the old count, or if stored types have lost fields. It returns all topics of the cluster, and the
+// stored layout, if any.
 func (su *topicSetup) checkRescale(ctx context.Context) (map[string]kafkaio.Topic, *layout.Layout, error) {
 	app := su.plan.App
 	all, err := su.cluster.AllTopics(ctx)
@@ -28,6 +29,9 @@ func (su *topicSetup) checkRescale(ctx context.Context) (map[string]kafkaio.Topi
 	}
 	if _, ok := all[plan.RescaleTopic(app)]; ok {
 		return nil, nil, fmt.Errorf("a rescale of the application is not finished: \"millrace app rescale %s\" resumes it", app)
+	}
+	if err := layout.CheckRestored(app, all); err != nil {
+		return nil, nil, err
 	}
 	brief, cancel := su.throttle.withTimeout(ctx, layoutTimeout)
 	defer cancel()
@@ -59,6 +63,7 @@ func (su *topicSetup) checkRescale(ctx context.Context) (map[string]kafkaio.Topi
 func (su *topicSetup) publishLayout(ctx context.Context, required bool) error {
 	was, known := su.layout, su.topics.Load()
 	now := layout.Of(su.plan, known)
+	now.Outputs = layout.OutputsOf(su.plan, su.cfg.Policies)
 	if now.Fields = su.fields; was != nil {
 		now.Past = was.Past
 	}

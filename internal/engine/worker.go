@@ -115,7 +115,7 @@ func (w *worker) run(ctx context.Context) {
 		}
 		ticks := now.UnixMilli() != began.UnixMilli() // a busy worker checks its timers at most once per millisecond
 		began = time.Time{}
-		if !w.app.paused.Load() {
+		if !w.app.isStill() {
 			if ticks {
 				w.tick(now)
 			}

@@ -159,7 +159,7 @@ func (w *worker) endBusy(now time.Time, records bool) {
 	w.spreadIfBehind(now)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.ready) == 0 || w.app.paused.Load() {
+	if len(w.ready) == 0 || w.app.isStill() {
 		w.spells.End(now, records)
 	}
 }

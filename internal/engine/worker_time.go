@@ -40,7 +40,7 @@ func (w *worker) untilDue(now time.Time) time.Duration {
 			d = min(d, w.flushAt.Sub(now))
 		}
 	}
-	if w.app.paused.Load() || w.producerFull {
+	if w.app.isStill() || w.producerFull {
 		return max(d, 0)
 	}
 	if w.tickAt != task.Never {

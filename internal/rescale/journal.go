@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // A journal holds everything needed to resume a rescale, even after the old topics were deleted.
@@ -55,14 +56,14 @@ const (
 
 // A move describes a topic that the rescale rewrites, and how far the rewrite has got.
 type move struct {
-	Topic      string      `json:"topic"`
-	Role       Role        `json:"role"`
-	Input      string      `json:"input,omitempty"` // for a backlog: its input topic
-	Partitions int32       `json:"partitions"`
-	Settings   settings    `json:"settings"`
-	Copy       *copyResult `json:"copy,omitempty"`     // nil until the copy is complete
-	Deleting   bool        `json:"deleting,omitempty"` // the old topic may already be deleted
-	Filled     bool        `json:"filled,omitempty"`
+	Topic      string              `json:"topic"`
+	Role       Role                `json:"role"`
+	Input      string              `json:"input,omitempty"` // for a backlog: its input topic
+	Partitions int32               `json:"partitions"`
+	Settings   topicadmin.Settings `json:"settings"`
+	Copy       *copyResult         `json:"copy,omitempty"`     // nil until the copy is complete
+	Deleting   bool                `json:"deleting,omitempty"` // the old topic may already be deleted
+	Filled     bool                `json:"filled,omitempty"`
 }
 
 // A copyResult describes the copy of a topic, by partition.
@@ -90,7 +91,7 @@ func (j *job) copyOf(m *move) string {
 
 // load reads the journal. It returns nil if there is none.
 func (j *job) load(ctx context.Context) (last *journal, err error) {
-	if err := j.document(ctx, plan.RescaleTopic(j.app), &last); err != nil {
+	if err := j.Document(ctx, plan.RescaleTopic(j.app), &last); err != nil {
 		return nil, err
 	}
 	if last != nil && (last.Version != layout.Version || last.Layout == nil) {
@@ -102,7 +103,7 @@ func (j *job) load(ctx context.Context) (last *journal, err error) {
 // claim makes this run the owner of the journal. An earlier run that is still alive fails at its next step.
 func (j *job) claim(ctx context.Context) error {
 	j.Progress("writing the journal")
-	if err := layout.Create(ctx, j.kafka, plan.RescaleTopic(j.app), j.Moves[0].Settings.Replication); err != nil {
+	if err := layout.Create(ctx, j.Kafka, plan.RescaleTopic(j.app), j.Moves[0].Settings.Replication); err != nil {
 		return err
 	}
 	last, err := j.load(ctx)
@@ -114,7 +115,7 @@ func (j *job) claim(ctx context.Context) error {
 	}
 	j.journal = cmp.Or(last, j.journal)
 	j.Owner = j.owner
-	return layout.Save(ctx, j.kafka, plan.RescaleTopic(j.app), j.journal)
+	return layout.Save(ctx, j.Kafka, plan.RescaleTopic(j.app), j.journal)
 }
 
 var errTakenOver = errors.New("another run of the command has taken the rescale over")
@@ -127,7 +128,7 @@ func (j *job) step(ctx context.Context, format string, args ...any) error {
 
 func (j *job) owns(ctx context.Context) error {
 	var last struct{ Owner uint64 }
-	err := j.document(ctx, plan.RescaleTopic(j.app), &last)
+	err := j.Document(ctx, plan.RescaleTopic(j.app), &last)
 	if err == nil && last.Owner != j.owner {
 		return errTakenOver
 	}
@@ -139,7 +140,7 @@ func (j *job) save(ctx context.Context) error {
 	if err := j.owns(ctx); err != nil {
 		return err
 	}
-	return layout.Save(ctx, j.kafka, plan.RescaleTopic(j.app), j.journal)
+	return layout.Save(ctx, j.Kafka, plan.RescaleTopic(j.app), j.journal)
 }
 
 // saveNowAndThen saves the journal at most once a second. The journal grows with the number of topics, so saving it
@@ -165,11 +166,11 @@ func (j *job) cleanUp(ctx context.Context) error {
 	if err := j.save(ctx); err != nil {
 		return err
 	}
-	if err := j.drop(ctx, copies...); err != nil {
+	if err := j.Drop(ctx, copies...); err != nil {
 		return err
 	}
 	if err := j.step(ctx, "deleting the journal"); err != nil {
 		return err
 	}
-	return j.drop(ctx, plan.RescaleTopic(j.app))
+	return j.Drop(ctx, plan.RescaleTopic(j.app))
 }

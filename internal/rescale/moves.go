@@ -39,7 +39,7 @@ func (j *job) planMoves(ctx context.Context) error {
 			j.note("topic %s keeps the %d partitions that the program asks for", in.Name, in.Partitions)
 		}
 	}
-	all, err := j.settingsOf(ctx, slices.Sorted(maps.Keys(j.Before)))
+	all, err := j.SettingsOf(ctx, slices.Sorted(maps.Keys(j.Before)))
 	for _, m := range j.Moves {
 		m.Settings = all[cmp.Or(m.Input, m.Topic)]
 	}
@@ -81,7 +81,7 @@ func (j *job) planInput(ctx context.Context, input string) error {
 	case j.changes(input):
 		j.note("producers of %s must hash keys by %s over %d partitions before the application starts: restart those that were idle", input, j.Layout.Partitioner, j.Target)
 	default:
-		l, err := j.log(ctx, input)
+		l, err := j.Log(ctx, input)
 		if err != nil {
 			return err
 		}
@@ -121,19 +121,19 @@ func (j *job) planStore(s layout.Store) error {
 // checkPreconditions detects, while the rescale can still be canceled, the problems that would stop it later or would
 // harm other consumers.
 func (j *job) checkPreconditions(ctx context.Context) error {
-	if err := j.drop(ctx, plan.RescaleTopic(j.app)+".none"); err != nil {
+	if err := j.Drop(ctx, plan.RescaleTopic(j.app)+".none"); err != nil {
 		return fmt.Errorf("a rescale must be able to delete topics: %w", err)
 	}
 	growing := slices.DeleteFunc(j.inputs(), func(input string) bool { return j.rewrites(input) || j.Before[input].Partitions == j.Target })
-	if err := j.grow(ctx, j.Target, growing, true); err != nil {
+	if err := j.Grow(ctx, j.Target, growing, true); err != nil {
 		return err
 	}
-	groups, err := watchdog.AskAll(ctx, func() (kadm.ListedGroups, error) { return j.admin.ListGroups(ctx) })
+	groups, err := watchdog.AskAll(ctx, func() (kadm.ListedGroups, error) { return j.Admin.ListGroups(ctx) })
 	if err != nil {
 		return fmt.Errorf("list groups: %w", err)
 	}
 	delete(groups, j.app)
-	others := j.admin.FetchManyOffsets(ctx, groups.Groups()...)
+	others := j.Admin.FetchManyOffsets(ctx, groups.Groups()...)
 	for _, group := range groups.Groups() {
 		for _, input := range j.inputs() {
 			switch {

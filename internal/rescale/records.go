@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/order"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // A router writes a record from an old partition to its new partition.
@@ -21,7 +22,7 @@ type router func(from int32, r *plan.Raw) error
 
 // router returns a router that partitions the records of a source by key. Keyless records of one partition stay
 // together.
-func (j *journal) router(source string, to writer) router {
+func (j *journal) router(source string, to topicadmin.Writer) router {
 	hash, n := j.Layout.Hash(j.Layout.Sources[source].Place), j.After[source]
 	var home func(key []byte) int32
 	if responses := j.responseTopic(source); responses != "" {

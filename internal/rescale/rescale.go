@@ -17,7 +17,7 @@
 //	rows.go, formats.go           find the new partition of a store's row; no I/O
 //	records.go, repartition.go    route and order unread records
 //	times.go                      derive the times of the new tasks
-//	journal.go, cluster.go        the journal; requests to the brokers
+//	journal.go                    the journal
 //	settings.go                   preserve the settings of recreated topics
 //	rewind.go                     check a reset against earlier rescales
 package rescale
@@ -33,6 +33,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // MaxPartitions is the highest supported partition count.
@@ -87,7 +88,7 @@ func permanentf(format string, args ...any) error { return permanentError{fmt.Er
 // A job is one run of the command.
 type job struct {
 	Options
-	*cluster
+	*topicadmin.Cluster
 	*journal // nil until it is loaded or created
 	app      string
 	owner    uint64 // distinguishes this run from others
@@ -95,13 +96,13 @@ type job struct {
 }
 
 func open(ctx context.Context, o Options) (*job, error) {
-	c, err := connect(o.Link, o.Progress)
+	c, err := topicadmin.Connect(o.Link, o.Progress)
 	if err != nil {
 		return nil, err
 	}
-	j := &job{Options: o, cluster: c, app: o.Link.Group, owner: rand.Uint64()}
+	j := &job{Options: o, Cluster: c, app: o.Link.Group, owner: rand.Uint64()}
 	if j.journal, err = j.load(ctx); err != nil {
-		c.close()
+		c.Close()
 		return nil, err
 	}
 	return j, nil
@@ -113,7 +114,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer j.close()
+	defer j.Close()
 	if err := j.prepare(ctx); err != nil {
 		return nil, err
 	}
@@ -142,10 +143,10 @@ func Cancel(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	defer j.close()
+	defer j.Close()
 	switch {
 	case j.journal == nil: // the journal topic may exist and be empty
-		return j.drop(ctx, plan.RescaleTopic(j.app))
+		return j.Drop(ctx, plan.RescaleTopic(j.app))
 	case j.Switching:
 		return fmt.Errorf("topics of application %s are being replaced already: finish the rescale, and rescale again", j.app)
 	}

@@ -9,17 +9,18 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // ReadLayout returns the layout of an application, which is empty if the application has written none.
 func ReadLayout(ctx context.Context, cfg kafkaio.Config) (*layout.Layout, error) {
-	c, err := connect(cfg, nil)
+	c, err := topicadmin.Connect(cfg, nil)
 	if err != nil {
 		return nil, err
 	}
-	defer c.close()
+	defer c.Close()
 	l := new(layout.Layout)
-	return l, c.document(ctx, plan.LayoutTopic(cfg.Group), l)
+	return l, c.Document(ctx, plan.LayoutTopic(cfg.Group), l)
 }
 
 // CheckRewind returns an error if resetting an application to the given offsets would feed its stores records from
@@ -30,7 +31,7 @@ func CheckRewind(ctx context.Context, cfg kafkaio.Config, to map[kafkaio.Partiti
 		return err
 	}
 	for p, offset := range to {
-		if offset < offsetIn(l.Grown[p.Topic], int(p.Num)) && l.Group(p.Topic) != nil {
+		if offset < topicadmin.OffsetIn(l.Grown[p.Topic], int(p.Num)) && l.Group(p.Topic) != nil {
 			return fmt.Errorf("topic %q has records from before a rescale in the partitions that their keys had then, so a key would be counted in two tasks: "+
 				"sort them first (millrace app rescale %s --partitions %d --rewrite-inputs), or go back to a later time", p.Topic, cfg.Group, l.Sources[p.Topic].Partitions)
 		}

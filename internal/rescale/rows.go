@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/topicadmin"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -24,7 +25,7 @@ type rowMover struct {
 	left     func(key []byte) int32 // for subscriptions: returns the new partition of a left row
 	grown    bool                   // partitions were added to the source earlier
 	times    times
-	write    writer
+	write    topicadmin.Writer
 
 	clocks map[int]clock // the merged clock records, indexed like times.inherited
 	number uint64        // of the next numbered row
@@ -42,7 +43,7 @@ type rowMover struct {
 // maxStrays limits the misplaced rows that are remembered in case a later record deletes them.
 const maxStrays = 100_000
 
-func newRowMover(j *journal, changelog string, write writer) *rowMover {
+func newRowMover(j *journal, changelog string, write topicadmin.Writer) *rowMover {
 	s := j.Layout.Stores[slices.IndexFunc(j.Layout.Stores, func(s layout.Store) bool { return s.Changelog == changelog })]
 	m := &rowMover{
 		store: s, format: formats[s.Rows.Format], hash: j.Layout.Hash(s.Place), write: write, clocks: map[int]clock{},

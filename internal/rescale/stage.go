@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // stage copies all topics except the backlogs (the inputs' unread records), which must wait for the new partitions. If
@@ -25,7 +26,7 @@ func (j *job) stage(ctx context.Context) error {
 	if err := j.Stopped(ctx); err != nil {
 		return err
 	}
-	logs, err := j.logs(ctx, slices.Collect(maps.Keys(j.Before))...)
+	logs, err := j.Logs(ctx, slices.Collect(maps.Keys(j.Before))...)
 	if err != nil {
 		return err
 	}
@@ -64,16 +65,16 @@ func (j *job) copyAll(ctx context.Context, moves []*move) error {
 	if err := j.save(ctx); err != nil {
 		return err
 	}
-	if err := j.drop(ctx, names...); err != nil {
+	if err := j.Drop(ctx, names...); err != nil {
 		return err
 	}
-	if err := j.create(ctx, copies); err != nil {
+	if err := j.Create(ctx, copies); err != nil {
 		return err
 	}
 	for _, m := range moves {
 		j.Progress("copying " + m.Topic)
 		c := &copyResult{}
-		if err := j.write(ctx, j.copyOf(m), m, func(w writer) ([]int64, error) {
+		if err := j.Write(ctx, j.copyOf(m), m.Partitions, m.Settings, func(w topicadmin.Writer) ([]int64, error) {
 			err := j.distribute(ctx, m, c, w)
 			return c.Counts, err
 		}); err != nil {
@@ -100,12 +101,12 @@ func (j *job) dryRun(ctx context.Context) error {
 }
 
 // distribute writes the records of a topic to their new partitions, and records the result in c.
-func (j *job) distribute(ctx context.Context, m *move, c *copyResult, to writer) error {
-	l, err := j.log(ctx, m.Topic)
+func (j *job) distribute(ctx context.Context, m *move, c *copyResult, to topicadmin.Writer) error {
+	l, err := j.Log(ctx, m.Topic)
 	if err != nil {
 		return err
 	}
-	c.Of, c.Counts = l.ends, make([]int64, m.Partitions)
+	c.Of, c.Counts = l.Ends, make([]int64, m.Partitions)
 	counting := func(n int32, r *plan.Raw) error {
 		c.Counts[n]++
 		return to(n, r)
@@ -115,7 +116,7 @@ func (j *job) distribute(ctx context.Context, m *move, c *copyResult, to writer)
 	}
 	next, route := j.Before[m.Topic].Next, j.router(cmp.Or(m.Input, m.Topic), counting)
 	if m.Role == Repartition {
-		return mergeRepartition(ctx, j.readers(l, next, l.ends), j.Before[m.Topic], route)
+		return mergeRepartition(ctx, j.Readers(l, next, l.Ends), j.Before[m.Topic], route)
 	}
 	if m.Role == Input {
 		if err := j.distributeProcessed(ctx, l, route); err != nil {
@@ -123,7 +124,7 @@ func (j *job) distribute(ctx context.Context, m *move, c *copyResult, to writer)
 		}
 		c.Read = slices.Clone(c.Counts)
 	}
-	if err := merge(ctx, j.readers(l, next, l.ends), route); err != nil || m.Role != Backlog || j.rewrites(m.Input) {
+	if err := merge(ctx, j.Readers(l, next, l.Ends), route); err != nil || m.Role != Backlog || j.rewrites(m.Input) {
 		return err
 	}
 	c.Cut, err = j.distributeUnread(ctx, m.Input, route)
@@ -131,9 +132,9 @@ func (j *job) distribute(ctx context.Context, m *move, c *copyResult, to writer)
 }
 
 // distributeRows moves the rows of a store.
-func (j *job) distributeRows(ctx context.Context, l log, to writer) error {
-	rows := newRowMover(j.journal, l.name, to)
-	for n, r := range j.readers(l, l.starts, l.ends) {
+func (j *job) distributeRows(ctx context.Context, l topicadmin.Log, to topicadmin.Writer) error {
+	rows := newRowMover(j.journal, l.Name, to)
+	for n, r := range j.Readers(l, l.Starts, l.Ends) {
 		rows.begin(int32(n))
 		if err := kafkaio.Each(ctx, r, rows.move); err != nil {
 			return err
@@ -147,22 +148,22 @@ func (j *job) distributeRows(ctx context.Context, l log, to writer) error {
 
 // distributeProcessed moves the records of an input that the application has already processed. If the input has gained
 // partitions before, the records from before that change go first.
-func (j *job) distributeProcessed(ctx context.Context, l log, route router) error {
-	next := j.Before[l.name].Next
+func (j *job) distributeProcessed(ctx context.Context, l topicadmin.Log, route router) error {
+	next := j.Before[l.Name].Next
 	grown := make([]int64, len(next))
 	for n := range next {
-		grown[n] = min(offsetIn(j.Layout.Grown[l.name], n), next[n])
+		grown[n] = min(topicadmin.OffsetIn(j.Layout.Grown[l.Name], n), next[n])
 	}
-	if err := merge(ctx, j.readers(l, l.starts, grown), route); err != nil {
+	if err := merge(ctx, j.Readers(l, l.Starts, grown), route); err != nil {
 		return err
 	}
-	return merge(ctx, j.readers(l, grown, next), route)
+	return merge(ctx, j.Readers(l, grown, next), route)
 }
 
 // distributeUnread moves the unread records of an input, unless all are already in the right partitions. It returns the
 // offsets at which the input resumes.
 func (j *job) distributeUnread(ctx context.Context, input string, route router) ([]int64, error) {
-	l, err := j.log(ctx, input)
+	l, err := j.Log(ctx, input)
 	if err != nil {
 		return nil, err
 	}
@@ -170,14 +171,14 @@ func (j *job) distributeUnread(ctx context.Context, input string, route router) 
 	if strays, err := j.hasStrays(ctx, l); !strays {
 		return next, err
 	}
-	return l.ends, merge(ctx, j.readers(l, next, l.ends), route)
+	return l.Ends, merge(ctx, j.Readers(l, next, l.Ends), route)
 }
 
 // hasStrays reports whether any unread record of an input is outside the new partition of its key.
-func (j *job) hasStrays(ctx context.Context, l log) (bool, error) {
-	hash := j.Layout.Hash(j.Layout.Sources[l.name].Place)
-	for n, r := range j.readers(l, j.Before[l.name].Next, l.ends) {
-		if stray, err := hash.Stray(ctx, r, kafkaio.Partition{Topic: l.name, Num: int32(n)}, j.Target); stray != "" || err != nil {
+func (j *job) hasStrays(ctx context.Context, l topicadmin.Log) (bool, error) {
+	hash := j.Layout.Hash(j.Layout.Sources[l.Name].Place)
+	for n, r := range j.Readers(l, j.Before[l.Name].Next, l.Ends) {
+		if stray, err := hash.Stray(ctx, r, kafkaio.Partition{Topic: l.Name, Num: int32(n)}, j.Target); stray != "" || err != nil {
 			return stray != "", err
 		}
 	}

@@ -20,11 +20,16 @@ import (
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/kafka/partitioning"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // survey starts a journal with the application's current topics and offsets.
 func (j *job) survey(ctx context.Context) (err error) {
 	j.journal = &journal{Version: layout.Version, App: j.app, Target: j.Partitions, Before: map[string]oldTopic{}}
+	found, err := j.Kafka.Topics(ctx, layout.RestoreTopic(j.app))
+	if err := cmp.Or(err, layout.CheckRestored(j.app, found)); err != nil {
+		return err
+	}
 	if j.Layout, err = j.findLayout(ctx); err != nil {
 		return err
 	}
@@ -40,12 +45,12 @@ func (j *job) survey(ctx context.Context) (err error) {
 	if j.After, err = topics.Counts(inputs, j.Layout.Internals, j.Layout.Groups); err != nil {
 		return fmt.Errorf("the program fixes a number of partitions, so it would not start with %d: %w", j.Target, err)
 	}
-	logs, err := j.logs(ctx, slices.Concat(names, backlogs)...)
+	logs, err := j.Logs(ctx, slices.Concat(names, backlogs)...)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if logs[name].ends == nil {
+		if logs[name].Ends == nil {
 			return fmt.Errorf("topic %q of application %s does not exist", name, j.app)
 		}
 	}
@@ -65,7 +70,7 @@ func (j *journal) inputs() []string {
 // findLayout reads the layout, in which the application describes its topics and stores. An application without
 // internal topics has written none, so findLayout derives its layout from the committed offsets.
 func (j *job) findLayout(ctx context.Context) (l *layout.Layout, err error) {
-	if err := j.document(ctx, plan.LayoutTopic(j.app), &l); err != nil {
+	if err := j.Document(ctx, plan.LayoutTopic(j.app), &l); err != nil {
 		return nil, err
 	}
 	if l != nil && l.Version != layout.Version {
@@ -74,11 +79,11 @@ func (j *job) findLayout(ctx context.Context) (l *layout.Layout, err error) {
 	if l != nil {
 		return l, nil
 	}
-	all, err := j.kafka.AllTopics(ctx)
+	all, err := j.Kafka.AllTopics(ctx)
 	if err != nil {
 		return nil, err
 	}
-	committed, err := j.admin.FetchOffsets(ctx, j.app)
+	committed, err := j.Admin.FetchOffsets(ctx, j.app)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("committed offsets: %w", err)
 	}
@@ -102,30 +107,30 @@ func (j *job) findLayout(ctx context.Context) (l *layout.Layout, err error) {
 }
 
 // find describes a topic, including the offsets at which the application would resume.
-func (j *job) find(ctx context.Context, l log, backlog bool) (oldTopic, error) {
-	f := oldTopic{ID: l.id, Partitions: l.partitions(), Ends: l.ends}
-	source, ok := j.Layout.Sources[l.name]
+func (j *job) find(ctx context.Context, l topicadmin.Log, backlog bool) (oldTopic, error) {
+	f := oldTopic{ID: l.ID, Partitions: l.Partitions(), Ends: l.Ends}
+	source, ok := j.Layout.Sources[l.Name]
 	if !ok && !backlog {
 		return f, nil
 	}
-	parts := kafkaio.Partitions(l.name, f.Partitions)
-	committed, err := j.kafka.Committed(ctx, parts)
+	parts := kafkaio.Partitions(l.Name, f.Partitions)
+	committed, err := j.Kafka.Committed(ctx, parts)
 	if err != nil {
 		return f, err
 	}
 	for n, p := range parts {
 		at, ok := committed[p]
 		if !ok && p.Num < source.Partitions {
-			if at.Offset, err = j.firstOffset(ctx, p, source.Reset, l.ends[n]); err != nil {
+			if at.Offset, err = j.firstOffset(ctx, p, source.Reset, l.Ends[n]); err != nil {
 				return f, err
 			}
 		}
 		done := task.CursorOf(task.Origin{Position: task.Position{Offset: at.Offset}, Metadata: at.Metadata})
 		if !source.Internal && done.IsAhead(at.Offset) {
 			return f, fmt.Errorf("the application writes and reads topic %q, and was stopped while it had records of it waiting to be processed in order: "+
-				"run it until it has caught up, stop it, and rescale then", l.name)
+				"run it until it has caught up, stop it, and rescale then", l.Name)
 		}
-		f.Next, f.Metadata = append(f.Next, min(max(at.Offset, l.starts[n]), l.ends[n])), append(f.Metadata, at.Metadata)
+		f.Next, f.Metadata = append(f.Next, min(max(at.Offset, l.Starts[n]), l.Ends[n])), append(f.Metadata, at.Metadata)
 	}
 	return f, nil
 }
@@ -138,7 +143,7 @@ func (j *job) firstOffset(ctx context.Context, p kafkaio.Partition, reset plan.R
 	case reset.From == plan.ResetStart:
 		return 0, nil
 	case reset.From == plan.ResetAgo:
-		if since, err := j.kafka.Since(ctx, p, time.Now().UnixMilli()-reset.AgoMs); err != nil || since.Offset >= 0 {
+		if since, err := j.Kafka.Since(ctx, p, time.Now().UnixMilli()-reset.AgoMs); err != nil || since.Offset >= 0 {
 			return since.Offset, err
 		}
 	}

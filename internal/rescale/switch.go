@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
+	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // switchOver replaces the application's topics. Each step detects how much of it an earlier run has done.
@@ -29,19 +30,19 @@ func (j *job) growInputs(ctx context.Context) error {
 	for _, m := range j.pending(func(m *move) bool { return m.Role == Backlog && m.Copy == nil && !j.rewrites(m.Input) }) {
 		inputs = append(inputs, m.Input)
 	}
-	logs, err := j.logs(ctx, inputs...)
+	logs, err := j.Logs(ctx, inputs...)
 	if err != nil || len(inputs) == 0 {
 		return err
 	}
 	if err := j.step(ctx, "giving %d partitions to %s", j.Target, strings.Join(inputs, ", ")); err != nil {
 		return err
 	}
-	small := slices.DeleteFunc(slices.Clone(inputs), func(input string) bool { return logs[input].partitions() == j.Target })
-	if err := j.grow(ctx, j.Target, small, false); err != nil {
+	small := slices.DeleteFunc(slices.Clone(inputs), func(input string) bool { return logs[input].Partitions() == j.Target })
+	if err := j.Grow(ctx, j.Target, small, false); err != nil {
 		return err
 	}
 	for _, input := range inputs {
-		if was := j.Before[input]; was.Partitions != j.Target && !slices.Equal(logs[input].ends[:was.Partitions], was.Ends) {
+		if was := j.Before[input]; was.Partitions != j.Target && !slices.Equal(logs[input].Ends[:was.Partitions], was.Ends) {
 			j.Progress(fmt.Sprintf("%s is being written: waiting %s (--settle) for its producers to notice the new partitions", input, j.Settle))
 			return backoff.Sleep(ctx, j.Settle)
 		}
@@ -52,20 +53,20 @@ func (j *job) growInputs(ctx context.Context) error {
 // copyRest copies the backlogs, which are the inputs' unread records. It also copies an input again if the input got
 // more records while the rescale was interrupted.
 func (j *job) copyRest(ctx context.Context) error {
-	logs, err := j.logs(ctx, j.inputs()...)
+	logs, err := j.Logs(ctx, j.inputs()...)
 	if err != nil {
 		return err
 	}
 	return j.copyAll(ctx, j.pending(func(m *move) bool {
 		l := logs[m.Topic]
-		return m.Copy == nil || m.Role == Input && j.isOld(m, l) && !slices.Equal(l.ends, m.Copy.Of)
+		return m.Copy == nil || m.Role == Input && j.isOld(m, l) && !slices.Equal(l.Ends, m.Copy.Of)
 	}))
 }
 
 // isOld reports whether a copied topic is still the original, and not its replacement. If the cluster has no topic ids
 // and the topic's deletion has begun, it counts as the original only if its end offsets are unchanged.
-func (j *job) isOld(m *move, l log) bool {
-	return l.id == j.Before[m.Topic].ID && (l.id != [16]byte{} || !m.Deleting || slices.Equal(l.ends, m.Copy.Of))
+func (j *job) isOld(m *move, l topicadmin.Log) bool {
+	return l.ID == j.Before[m.Topic].ID && (l.ID != [16]byte{} || !m.Deleting || slices.Equal(l.Ends, m.Copy.Of))
 }
 
 // replace replaces the old topics, and any partly filled new ones, by empty topics.
@@ -90,32 +91,32 @@ func (j *job) replace(ctx context.Context) error {
 	if err := j.save(ctx); err != nil {
 		return err
 	}
-	if err := j.drop(ctx, names...); err != nil {
+	if err := j.Drop(ctx, names...); err != nil {
 		return err
 	}
 	if err := j.step(ctx, "creating the new topics"); err != nil {
 		return err
 	}
-	return j.create(ctx, fresh)
+	return j.Create(ctx, fresh)
 }
 
 // checkCopy returns an error unless a topic can be deleted without losing data.
 func (j *job) checkCopy(ctx context.Context, m *move) error {
-	logs, err := j.logs(ctx, m.Topic, j.copyOf(m))
+	logs, err := j.Logs(ctx, m.Topic, j.copyOf(m))
 	l, c := logs[m.Topic], logs[j.copyOf(m)]
 	switch old := j.isOld(m, l); {
 	case err != nil:
 		return err
-	case !slices.Equal(c.ends, m.Copy.Counts) || slices.Max(c.starts) > 0:
+	case !slices.Equal(c.Ends, m.Copy.Counts) || slices.Max(c.Starts) > 0:
 		return fmt.Errorf("topic %q, the copy of %q, was changed or deleted", j.copyOf(m), m.Topic)
-	case old && !slices.Equal(l.ends, m.Copy.Of):
+	case old && !slices.Equal(l.Ends, m.Copy.Of):
 		return fmt.Errorf("topic %q is being written: stop its producers", m.Topic)
 	case old || m.Role != Input:
 		return nil
 	}
-	ours := j.readers(c, c.starts, c.ends)
-	for n, r := range j.readers(l, l.starts, l.ends) {
-		same := l.ends[n] == 0
+	ours := j.Readers(c, c.Starts, c.Ends)
+	for n, r := range j.Readers(l, l.Starts, l.Ends) {
+		same := l.Ends[n] == 0
 		if !same && n < len(ours) {
 			if same, err = isPrefix(ctx, r, ours[n]); err != nil {
 				return err
@@ -123,7 +124,7 @@ func (j *job) checkCopy(ctx context.Context, m *move) error {
 		}
 		if !same {
 			return fmt.Errorf("a producer has written to topic %q while it was incomplete: stop it, save its records (millrace consume), and delete the topic, whose older records are in %q",
-				m.Topic, c.name)
+				m.Topic, c.Name)
 		}
 	}
 	return nil
@@ -133,12 +134,12 @@ func (j *job) checkCopy(ctx context.Context, m *move) error {
 func (j *job) fill(ctx context.Context) error {
 	for _, m := range j.pending(func(m *move) bool { return !m.isEmptyBacklog() }) {
 		j.Progress("filling " + m.Topic)
-		c, err := j.log(ctx, j.copyOf(m))
+		c, err := j.Log(ctx, j.copyOf(m))
 		if err != nil {
 			return err
 		}
-		if err := j.write(ctx, m.Topic, m, func(to writer) ([]int64, error) {
-			for n, r := range j.readers(c, c.starts, c.ends) {
+		if err := j.Write(ctx, m.Topic, m.Partitions, m.Settings, func(to topicadmin.Writer) ([]int64, error) {
+			for n, r := range j.Readers(c, c.Starts, c.Ends) {
 				if err := kafkaio.Each(ctx, r, func(r *plan.Raw) error { return to(int32(n), r) }); err != nil {
 					return nil, err
 				}
@@ -176,9 +177,9 @@ func (j *job) commitOffsets(ctx context.Context) error {
 			var offsets kadm.Offsets
 			times := j.timesOf(source)
 			for n := range m.Partitions {
-				offsets.Add(kadm.Offset{Topic: name, Partition: n, At: offsetIn(at, int(n)), LeaderEpoch: -1, Metadata: times.inheritedBy(n).Metadata(source)})
+				offsets.Add(kadm.Offset{Topic: name, Partition: n, At: topicadmin.OffsetIn(at, int(n)), LeaderEpoch: -1, Metadata: times.inheritedBy(n).Metadata(source)})
 			}
-			if err := j.commit(ctx, offsets); err != nil {
+			if err := j.Commit(ctx, offsets); err != nil {
 				return err
 			}
 		}
@@ -213,5 +214,5 @@ func (j *job) publish(ctx context.Context) error {
 		now.Sources[name] = s
 	}
 	now.Rescaled = slices.DeleteFunc(j.inputs(), func(input string) bool { return now.Group(input) == nil })
-	return layout.Save(ctx, j.kafka, plan.LayoutTopic(j.app), &now)
+	return layout.Save(ctx, j.Kafka, plan.LayoutTopic(j.app), &now)
 }

@@ -26,6 +26,8 @@ type Layout struct {
 	Groups    [][]string        `json:"groups"` // co-partitioned sources, whose records meet in a store
 	// Fields has, by changelog or repartition topic, the encodings that its records may be written with.
 	Fields map[string][]plan.EncodingDescription `json:"fields,omitempty"`
+	// Outputs is nil in the layout of an older release.
+	Outputs *Outputs `json:"outputs,omitempty"`
 
 	// Rescaled lists the inputs of stores that were rescaled since the last start.
 	Rescaled []string `json:"rescaled,omitempty"`
