@@ -127,7 +127,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		}
 		return j.report(), nil
 	}
-	err = steps(ctx, j.claim, j.stage, j.switchOver)
+	err = topicadmin.Steps(ctx, j.claim, j.stage, j.switchOver)
 	if _, permanent := errors.AsType[permanentError](err); permanent && !j.Switching {
 		return nil, errors.Join(fmt.Errorf("%w. Nothing was changed", err), j.cleanUp(ctx))
 	}
@@ -150,7 +150,7 @@ func Cancel(ctx context.Context, o Options) error {
 	case j.Switching:
 		return fmt.Errorf("topics of application %s are being replaced already: finish the rescale, and rescale again", j.app)
 	}
-	return steps(ctx, j.claim, j.cleanUp)
+	return topicadmin.Steps(ctx, j.claim, j.cleanUp)
 }
 
 // prepare creates the journal for a new rescale, or checks that the existing journal matches the options.
@@ -159,23 +159,13 @@ func (j *job) prepare(ctx context.Context) error {
 	case j.journal == nil && j.Partitions == 0:
 		return fmt.Errorf("no rescale of application %s is in progress: start one with --partitions", j.app)
 	case j.journal == nil:
-		return steps(ctx, j.Stopped, j.survey, j.planMoves, j.checkPreconditions)
+		return topicadmin.Steps(ctx, j.Stopped, j.survey, j.planMoves, j.checkPreconditions)
 	case j.DryRun || cmp.Or(j.Partitions, j.Target) != j.Target || cmp.Or(j.Partitioner, j.Layout.Partitioner) != j.Layout.Partitioner:
 		return fmt.Errorf("a rescale of application %s to %d partitions by %s is not finished: resume it (millrace app rescale %[1]s), or --cancel it",
 			j.app, j.Target, j.Layout.Partitioner)
 	}
 	j.Progress(fmt.Sprintf("resuming the rescale to %d partitions", j.Target))
 	return j.Stopped(ctx)
-}
-
-// steps runs functions in order, until one fails.
-func steps(ctx context.Context, all ...func(context.Context) error) error {
-	for _, step := range all {
-		if err := step(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (j *job) report() *Report {

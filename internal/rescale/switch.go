@@ -21,7 +21,7 @@ import (
 
 // switchOver replaces the application's topics. Each step detects how much of it an earlier run has done.
 func (j *job) switchOver(ctx context.Context) error {
-	return steps(ctx, j.growInputs, j.copyRest, j.replace, j.fill, j.commitOffsets, j.publish, j.cleanUp)
+	return topicadmin.Steps(ctx, j.growInputs, j.copyRest, j.replace, j.fill, j.commitOffsets, j.publish, j.cleanUp)
 }
 
 // growInputs adds the partitions, and waits for active producers to notice them.

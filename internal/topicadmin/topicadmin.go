@@ -143,19 +143,26 @@ func OffsetIn(offsets []int64, partition int) int64 {
 // A Writer appends a record to a partition.
 type Writer func(partition int32, r *plan.Raw) error
 
-// Write lets fn fill an empty topic, and then verifies that the topic contains exactly the numbers of records that fn
-// returns.
-func (c *Cluster) Write(ctx context.Context, name string, partitions int32, s Settings, fn func(Writer) (counts []int64, _ error)) error {
+// Append lets fn append records to a topic, and waits until they are acknowledged.
+func (c *Cluster) Append(ctx context.Context, name string, partitions int32, s Settings, fn func(Writer) error) error {
 	c.Kafka.Limit(name, s.MaxBytes)
 	dests := make([]*kafkaio.Dest, partitions)
 	for n := range partitions {
 		dests[n] = kafkaio.NewDest(name, n)
 	}
-	var counts []int64
-	err := kafkaio.Send(ctx, c.Kafka, func(producer kafkaio.Producer) (err error) {
-		counts, err = fn(func(n int32, r *plan.Raw) error {
+	return kafkaio.Send(ctx, c.Kafka, func(producer kafkaio.Producer) error {
+		return fn(func(n int32, r *plan.Raw) error {
 			return producer.Append(dests[n], r.Key, r.Value, r.Timestamp, r.Headers)
 		})
+	})
+}
+
+// Write lets fn fill an empty topic, and then verifies that the topic contains exactly the numbers of records that fn
+// returns.
+func (c *Cluster) Write(ctx context.Context, name string, partitions int32, s Settings, fn func(Writer) (counts []int64, _ error)) error {
+	var counts []int64
+	err := c.Append(ctx, name, partitions, s, func(to Writer) (err error) {
+		counts, err = fn(to)
 		return err
 	})
 	if err != nil {
@@ -270,3 +277,13 @@ func (c *Cluster) Commit(ctx context.Context, offsets kadm.Offsets) error {
 
 // App returns the id of the application.
 func (c *Cluster) App() string { return c.cfg.Group }
+
+// Steps runs functions in order, until one fails.
+func Steps(ctx context.Context, all ...func(context.Context) error) error {
+	for _, step := range all {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

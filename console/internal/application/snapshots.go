@@ -22,7 +22,8 @@ const SnapshotPath = "/api/instance/snapshot"
 
 // Snapshots serves the files of this instance's stores to clients that copy them. It must be closed.
 type Snapshots struct {
-	app *processor.App
+	app   *processor.App
+	holds holdLimit
 
 	mu     sync.Mutex
 	open   map[string]*engine.Snapshot // by id

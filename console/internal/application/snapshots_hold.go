@@ -4,6 +4,7 @@ package application
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -25,6 +26,12 @@ func (s *Snapshots) Hold(w http.ResponseWriter, r *http.Request) {
 		reply.Fail(w, reply.NewProblem(http.StatusBadRequest, "bad-request", fmt.Errorf("parameter for: want a duration of at most %s", engine.MaxHold)))
 		return
 	}
+	release, err := s.holds.admit()
+	if err != nil {
+		reply.Fail(w, reply.NewProblem(http.StatusTooManyRequests, "too-many-pauses", err))
+		return
+	}
+	defer release()
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
@@ -47,4 +54,28 @@ func (s *Snapshots) Hold(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	events.Close()
+}
+
+// A holdLimit admits one hold at a time, and lets the instance work for twice as long afterwards. Holds need no option,
+// so clients must not be able to stop the application with them.
+type holdLimit struct {
+	mu   sync.Mutex
+	held bool
+	next time.Time
+}
+
+// admit starts a hold, which release ends.
+func (l *holdLimit) admit() (release func(), _ error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	began := time.Now()
+	if l.held || began.Before(l.next) {
+		return nil, errors.New("the instance is paused for another savepoint, or has just been")
+	}
+	l.held = true
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.held, l.next = false, time.Now().Add(2*time.Since(began))
+	}, nil
 }

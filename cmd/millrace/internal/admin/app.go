@@ -26,7 +26,7 @@ import (
 
 // NewApp returns the command "millrace app". It adds the commands in more to its own subcommands.
 func NewApp(f *cli.Flags, more ...*cobra.Command) *cobra.Command {
-	cmd := cli.Group("app", "Inspect, reset or rescale a streaming application", append(more, newAppReset(f), newAppRescale(f))...)
+	cmd := cli.Group("app", "Inspect, reset or rescale a streaming application", append(more, newAppReset(f), newAppRescale(f), newAppRestore(f))...)
 	f.Add(cmd)
 	return cmd
 }

@@ -4,7 +4,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/kafka/partitioning"
@@ -72,45 +70,36 @@ func (r *rescaling) run(cmd *cobra.Command, f *cli.Flags, app string) error {
 	if err := r.check(cmd); err != nil {
 		return err
 	}
-	cl, err := f.Client(cmd.Context())
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	if r.Link, err = f.Link(app); err != nil {
-		return err
-	}
 	r.Progress = func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), step) }
-	r.Stopped = func(ctx context.Context) error { return r.stopped(ctx, cl, app) }
-	ctx, stop := context.WithCancelCause(cmd.Context())
-	defer stop(nil)
-	r.Link.OnUnreachable = f.GiveUpWhenAway(stop)
-	if r.cancel {
-		return rescale.Cancel(ctx, r.Options)
-	}
-	report, err := rescale.Run(ctx, r.Options)
-	if err != nil {
-		if cause := context.Cause(ctx); errors.Is(cause, cli.ErrUnreachable) && !errors.Is(err, cause) {
-			err = errors.Join(cause, err)
+	return f.WithLink(cmd.Context(), app, func(ctx context.Context, link cli.Link) error {
+		r.Link, r.Stopped = link.Config, requireStopped(link, r.force, r.DryRun)
+		if r.cancel {
+			return rescale.Cancel(ctx, r.Options)
 		}
-		return err
-	}
-	return f.Print(cmd.OutOrStdout(), report, func(w io.Writer) error { return writeRescale(w, report) })
+		report, err := rescale.Run(ctx, r.Options)
+		if err != nil {
+			return err
+		}
+		return f.Print(cmd.OutOrStdout(), report, func(w io.Writer) error { return writeRescale(w, report) })
+	})
 }
 
-// stopped fails if the application's group has members. With --force, the first call removes the members instead. A
-// live member then rejoins, so the next call fails.
-func (r *rescaling) stopped(ctx context.Context, cl *kgo.Client, app string) error {
-	members, err := membersOf(ctx, cl, app)
-	force := r.force
-	r.force = false
-	switch {
-	case err != nil || len(members) == 0 || r.DryRun:
-		return err
-	case force:
-		return removeMembers(ctx, cl, app, members)
+// requireStopped returns a function that fails if the application's group has members. With force, the first call
+// removes the members instead. A live member then rejoins, so the next call fails.
+func requireStopped(link cli.Link, force, dryRun bool) func(context.Context) error {
+	app := link.Config.Group
+	return func(ctx context.Context) error {
+		members, err := membersOf(ctx, link.Client, app)
+		remove := force
+		force = false
+		switch {
+		case err != nil || len(members) == 0 || dryRun:
+			return err
+		case remove:
+			return removeMembers(ctx, link.Client, app, members)
+		}
+		return fmt.Errorf("application %s has %d members: stop them first, or --force if they have died", app, len(members))
 	}
-	return fmt.Errorf("application %s has %d members: stop them first, or --force if they have died", app, len(members))
 }
 
 func writeRescale(w io.Writer, r *rescale.Report) error {

@@ -78,6 +78,11 @@ func (f *Flags) Add(cmd *cobra.Command) {
 	_ = cmd.RegisterFlagCompletionFunc("brokers", cobra.NoFileCompletions)
 }
 
+// BrokersGiven reports whether the user has named the brokers, by a flag, the environment or a context.
+func BrokersGiven(cmd *cobra.Command) bool {
+	return cmd.Flags().Changed("brokers") || os.Getenv(envBrokers) != ""
+}
+
 func fromEnv(name, otherwise string) string {
 	if v := os.Getenv(name); v != "" {
 		return v

@@ -126,7 +126,11 @@ func (c *Client) request(ctx context.Context, client *http.Client, at, path stri
 }
 
 func (c *Client) send(ctx context.Context, client *http.Client, at, path string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at+path, nil)
+	return c.sendAs(ctx, client, http.MethodGet, at, path)
+}
+
+func (c *Client) sendAs(ctx context.Context, client *http.Client, method, at, path string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, at+path, nil)
 	if err != nil {
 		return nil, cli.Usagef("--http %s: %v", c.addr, err)
 	}

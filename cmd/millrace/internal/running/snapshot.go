@@ -22,6 +22,8 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/app/statusline"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/savepoint"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
@@ -34,27 +36,30 @@ const (
 )
 
 func newSnapshot(c *Client) *cobra.Command {
+	s := &snapshot{c: c, done: map[string]copied{}, failed: map[string]error{}}
 	cmd := &cobra.Command{
-		Use: "snapshot APPLICATION DIR", Short: "Copy the state of a running application to a directory, incrementally",
-		Long: `Copy the committed state of a running application to a directory. Later runs with the same
-directory fetch only new files. The command contacts all instances, at the addresses that
-"millrace app status" shows.
+		Use: "snapshot APPLICATION DIR", Short: "Copy an application's state to a directory, as a savepoint and as store files",
+		Long: `Copy the state of an application to a directory. Later runs with the same directory fetch only
+what is new, and replace the earlier snapshot. An interrupted command leaves that one intact.
 
-To restore, start the program with a copy of the directory as --data, and with the same
---brokers. It then reads only newer records from its changelogs. The directory is consistent
-at all times: an interrupted command leaves the previous snapshot intact. If a task cannot be
-copied, the command names it, keeps its earlier copy, and exits with code 1.
+The savepoint has the stores, repartition topics and offsets of one moment, to which "millrace app
+restore" returns. It is read from the cluster. A running application pauses briefly, and goes on
+by itself if the command dies. The command contacts all instances, at the addresses that "millrace
+app status" shows. A stopped application needs only --brokers.
 
-Take snapshots more often than the changelogs discard tombstones (delete.retention.ms, one day).
-With an older snapshot, the state is rebuilt from scratch.`,
-		Example: `  millrace app snapshot shop /backup/shop
+The store files of a running application speed up a start on a new machine. Start the program
+with a copy of the directory as --data, and with the same --brokers. It then reads only newer
+records from its changelogs. If a task cannot be copied, the command names it, keeps its earlier
+copy, and exits with code 1. The files are ignored once they are older than the changelogs'
+delete.retention.ms (one day).`,
+		Example: `  millrace app snapshot shop /backup/shop --brokers kafka:9092
   cp -r /backup/shop/. /var/lib/shop && shop --brokers kafka:9092 --data /var/lib/shop`,
 		Args: cli.Args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s := &snapshot{
-				c: c, app: args[0], done: map[string]copied{}, failed: map[string]error{},
-				progress: statusline.New(cmd.ErrOrStderr()),
+			if s.maxPause < time.Millisecond || s.maxPause > engine.MaxHold {
+				return cli.Usagef("--max-pause %s: must be from 1ms to %s", s.maxPause, engine.MaxHold)
 			}
+			s.app, s.progress, s.brokersGiven = args[0], statusline.New(cmd.ErrOrStderr()), cli.BrokersGiven(cmd)
 			report, err := s.run(cmd.Context(), args[1])
 			s.progress.Clear()
 			if report == nil {
@@ -69,16 +74,23 @@ With an older snapshot, the state is rebuilt from scratch.`,
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		},
 	}
+	p := cmd.Flags()
+	p.DurationVar(&s.maxPause, "max-pause", 10*time.Second, "the longest pause of a running application, after which the savepoint fails")
+	p.BoolVar(&s.filesOnly, "files-only", false, "copy only the store files: take no savepoint, and do not pause the application")
+	p.BoolVar(&s.force, "force", false, "confirm that the application is stopped, although the sessions of its members have not timed out yet")
 	return cmd
 }
 
-// A snapshot is one run of "app snapshot", which copies the state stores of a running application to a directory.
+// A snapshot is one run of "app snapshot", which copies the state of an application to a directory.
 type snapshot struct {
 	c        *Client
 	app      string
 	client   *http.Client
 	dir      *snapshotDir
 	progress *statusline.Line
+
+	maxPause                       time.Duration
+	filesOnly, force, brokersGiven bool
 
 	all       []string          // the tasks that have stores
 	done      map[string]copied // by task
@@ -94,9 +106,27 @@ type snapshotReport struct {
 	Folder      string   `json:"folder"`
 	Tasks       []copied `json:"tasks"`
 	Missing     []string `json:"missing"`
+	// Savepoint is nil if none was taken. NoSavepoint then says why, unless the command fails or has --files-only.
+	Savepoint   *savepointReport `json:"savepoint"`
+	NoSavepoint string           `json:"noSavepoint,omitzero"`
 }
 
 func (r *snapshotReport) write(w io.Writer) error {
+	var lines []string
+	if len(r.Tasks) > 0 {
+		lines = append(lines, r.files())
+	}
+	if r.Savepoint != nil {
+		lines = append(lines, r.Savepoint.String())
+	}
+	if r.NoSavepoint != "" {
+		lines = append(lines, "no savepoint was taken: "+cli.Clean(r.NoSavepoint))
+	}
+	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+	return err
+}
+
+func (r *snapshotReport) files() string {
 	var sum copied
 	for _, t := range r.Tasks {
 		sum.Files += t.Files
@@ -108,12 +138,11 @@ func (r *snapshotReport) write(w io.Writer) error {
 	if len(r.Missing) > 0 {
 		tasks = fmt.Sprintf("%d of %s", len(r.Tasks), cli.Count(len(r.Tasks)+len(r.Missing), "task"))
 	}
-	_, err := fmt.Fprintf(w, "%s of %s in %s: %s with %s, of which %s with %s were fetched\n", tasks, r.Application, r.Folder,
+	return fmt.Sprintf("%s of %s in %s: %s with %s, of which %s with %s were fetched", tasks, r.Application, r.Folder,
 		cli.Count(sum.Files, "file"), cli.Bytes(float64(sum.Bytes)), cli.Count(sum.FetchedFiles, "file"), cli.Bytes(float64(sum.FetchedBytes)))
-	return err
 }
 
-// run copies all tasks. A nil report means that nothing was copied.
+// run copies the store files, and then takes the savepoint. A nil report means that nothing was copied.
 func (s *snapshot) run(ctx context.Context, dir string) (report *snapshotReport, err error) {
 	if s.dir, err = openSnapshotDir(dir, s.app); err != nil {
 		return nil, err
@@ -123,10 +152,49 @@ func (s *snapshot) run(ctx context.Context, dir string) (report *snapshotReport,
 		return nil, err
 	}
 	defer s.client.CloseIdleConnections()
+	var unanswered error // set if the application may be stopped
+	if _, _, err := s.overview(ctx); errors.Is(err, cli.ErrUnreachable) || errors.Is(err, errOtherApplication) {
+		unanswered = err
+	}
+	report = &snapshotReport{Application: s.app, Folder: dir, Tasks: []copied{}, Missing: []string{}}
+	if unanswered == nil || s.filesOnly {
+		files, err := s.copyFiles(ctx, report)
+		p, _ := errors.AsType[*problem](err)
+		none := errors.Is(err, errNoStores) || p != nil && p.Type == "urn:millrace:no-files"
+		if s.filesOnly || err != nil && !none {
+			return files, err
+		}
+	}
+	return s.addSavepoint(ctx, report, unanswered)
+}
+
+// addSavepoint takes the savepoint. A user who has named no brokers may want only the files, so it is no failure then
+// if the default brokers are not the application's.
+func (s *snapshot) addSavepoint(ctx context.Context, report *snapshotReport, unanswered error) (_ *snapshotReport, err error) {
+	report.Savepoint, err = s.savepoint(ctx, unanswered)
+	elsewhere := errors.Is(err, errNoCluster) || errors.Is(err, errOtherCluster) || errors.Is(err, savepoint.ErrNoLayout)
+	switch {
+	case err == nil:
+	case len(report.Tasks) == 0 && elsewhere:
+		return nil, errors.Join(unanswered, err)
+	case len(report.Tasks) == 0:
+		return nil, err
+	case errors.Is(err, savepoint.ErrOlderRelease):
+		report.NoSavepoint = err.Error()
+	case elsewhere && !s.brokersGiven:
+		report.NoSavepoint = fmt.Sprintf("it needs the application's --brokers (%v)", err)
+	default:
+		return report, fmt.Errorf("no savepoint was taken: %w", err)
+	}
+	return report, nil
+}
+
+// copyFiles copies the store files of all tasks, and adds them to the report. It returns nil if nothing was copied.
+func (s *snapshot) copyFiles(ctx context.Context, report *snapshotReport) (*snapshotReport, error) {
 	if err := s.copyAll(ctx); err != nil {
 		return nil, err
 	}
-	report = &snapshotReport{Application: s.app, Folder: dir, Tasks: []copied{}, Missing: s.missing()}
+	report.Missing = s.missing()
 	var failures cli.Failures
 	for _, task := range report.Missing {
 		failures.Add("task "+cli.Clean(task), s.why(task))
@@ -181,14 +249,35 @@ func (s *snapshot) copyAll(ctx context.Context) error {
 	}
 }
 
-// round contacts each instance once.
-func (s *snapshot) round(ctx context.Context) error {
-	var o Overview
-	var own Instance
-	err := s.c.Get(ctx, "/api/app", &o)
-	if err == nil {
+var (
+	errOtherApplication = errors.New("choose another instance with --http")
+	errNoStores         = errors.New("has no stores: there is nothing to copy")
+)
+
+// overview returns the application's instances, and the one that the flags name.
+func (s *snapshot) overview(ctx context.Context) (o Overview, own Instance, err error) {
+	if err = s.c.Get(ctx, "/api/app", &o); err == nil {
 		err = s.c.Get(ctx, "/api/instance", &own)
 	}
+	if err == nil && own.Application != s.app {
+		err = fmt.Errorf("application %q answers at %s, not %q: %w", own.Application, s.c.addr, s.app, errOtherApplication)
+	}
+	return o, own, err
+}
+
+// urlOf returns the base URL of the instance i. The address in the flags, which leads to the instance own, may differ
+// from the one that it advertises.
+func (s *snapshot) urlOf(i, own Instance) string {
+	if i.Address == own.Address {
+		return s.c.base()
+	}
+	scheme, _, _ := strings.Cut(s.c.base(), "://")
+	return scheme + "://" + i.Address
+}
+
+// round contacts each instance once.
+func (s *snapshot) round(ctx context.Context) error {
+	o, own, err := s.overview(ctx)
 	if silent, ok := errors.AsType[*unreachableError](err); ok && len(s.done) > 0 { // the instance has stopped since the last round
 		s.last = Overview{Silent: []Silent{{Address: s.c.addr, Error: silent.err.Error()}}}
 		return nil
@@ -196,17 +285,9 @@ func (s *snapshot) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if own.Application != s.app {
-		return fmt.Errorf("application %q answers at %s, not %q: choose another instance with --http", own.Application, s.c.addr, s.app)
-	}
 	s.last = o
 	for _, i := range o.Instances {
-		at := s.c.base() // may differ from the address that the instance advertises
-		if i.Address != own.Address {
-			scheme, _, _ := strings.Cut(at, "://")
-			at = scheme + "://" + i.Address
-		}
-		err := s.instance(ctx, at)
+		err := s.instance(ctx, s.urlOf(i, own))
 		if silent, ok := errors.AsType[*unreachableError](err); ok {
 			s.last.Silent = append(s.last.Silent, Silent{Instance: i.Instance, Address: i.Address, Error: silent.err.Error()})
 			continue
@@ -258,7 +339,7 @@ func (s *snapshot) instance(ctx context.Context, at string) error {
 		cancel(errors.New("the instance has ended the snapshot"))
 	})
 	if s.all = begin.Tasks; len(s.all) == 0 {
-		return fmt.Errorf("application %s has no stores: there is nothing to copy", s.app)
+		return fmt.Errorf("application %s %w", s.app, errNoStores)
 	}
 	for _, task := range begin.Here {
 		if _, ok := s.done[task]; ok {

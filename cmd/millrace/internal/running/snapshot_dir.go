@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/savepoint"
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 
@@ -23,6 +24,7 @@ import (
 //	state/<cluster id>/<app>/<task>/           the files of a task's stores
 //	state/<cluster id>/<app>/<task>/SNAPSHOT   the list of those files: a savedTask
 //	state/<cluster id>/<app>~new/              a snapshot that is being written
+//	savepoint/<app>/                           the savepoint: see package savepoint
 //
 // A new snapshot is written in full, with hard links to the immutable store files that the previous snapshot already
 // has. It then replaces the previous snapshot atomically. Application names never contain "~".
@@ -113,7 +115,7 @@ func (f *snapshotDir) check() error {
 		for _, e := range entries {
 			f.fresh = false
 			switch name := e.Name(); {
-			case at == f.dir && (name == "state" && e.IsDir() || name == "lost+found"), at != f.dir && (e.IsDir() || name == "LOCK"):
+			case at == f.dir && ((name == "state" || name == savepoint.Subdirectory) && e.IsDir() || name == "lost+found"), at != f.dir && (e.IsDir() || name == "LOCK"):
 			case at != f.dir && strings.HasSuffix(name, ".instance"):
 				return fmt.Errorf("%s is the data directory of an instance (it has state/%s): choose another directory for the snapshot, and start programs from a copy of it", f.dir, name)
 			default:
