@@ -40,8 +40,8 @@ type Files struct{ Inputs, Outputs []File }
 // windows, and then replaces the output files. After an error or a crash, the output files are unchanged.
 //
 // The run starts without state, and has a broker and stores of its own. They are in a temporary directory within
-// cfg.Data, or else within the system's temporary directory. RunFiles ignores cfg.Brokers and cfg.Engine.Stores, and
-// does not run the connectors of t. No other run may use t at the same time.
+// cfg.Data, or else within the system's temporary directory. RunFiles ignores cfg.Brokers and cfg.Engine.Stores, does
+// not run the connectors of t, and registers no schemas. No other run may use t at the same time.
 func RunFiles(ctx context.Context, t *processor.Topology, cfg Config, files Files) (summary processor.Summary, _ error) {
 	err := files.run(ctx, t, cfg, io.Discard, func(cfg Config) (err error) {
 		summary, err = RunToEnd(ctx, t, cfg, processor.End{Finish: true})
@@ -63,6 +63,13 @@ func (f Files) run(ctx context.Context, t *processor.Topology, cfg Config, termi
 	}
 	defer func() { err = errors.Join(err, job.Close()) }()
 	defer detach(graph, log)()
+	for _, registry := range graph.Schemas.Registries() {
+		restore, err := registry.ReadOnly()
+		if err != nil {
+			return err
+		}
+		defer restore()
+	}
 	logUnbound(log, job)
 	dir, err := newScratch(cmp.Or(cfg.Data, os.TempDir()))
 	if err != nil {

@@ -5,7 +5,6 @@ package filetopic
 import (
 	"errors"
 	"fmt"
-	"reflect"
 
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -23,22 +22,21 @@ type clock struct {
 
 func (c *clock) nextFile() { c.inFile, c.skew = noTime, 0 }
 
-// timeOf returns the event time of a record whose value is decoded, or noTime. It may set the record's timestamp.
+// timeOf checks that the program can decode a record, and returns its event time, or noTime. It may set the record's
+// timestamp.
 func (c *clock) timeOf(in *input, r *record) (at int64, err error) {
+	extracted, err := in.decode(r)
+	if err != nil {
+		return 0, err
+	}
 	switch at = r.timestamp; {
 	case r.value == nil && at != noTime:
 		at = max(0, at-c.skew)
 		r.timestamp = at
-	case r.value == nil || in.values.serde != nil && in.values.serde.IsNull(in.values.decoded):
+	case r.value == nil || extracted < 0: // with a negative time, the source drops the record
 		return c.sameTime(in, r), nil
 	case in.source.Extracts:
-		if at, err = extract(in, r); err != nil {
-			return 0, err
-		}
-		if at < 0 { // the source will drop it
-			return c.sameTime(in, r), nil
-		}
-		if r.timestamp != noTime {
+		if at = extracted; r.timestamp != noTime {
 			c.skew = r.timestamp - at
 		}
 		// The engine dates a tombstone by the timestamps around it. An extractor may read the timestamp, though.
@@ -66,21 +64,13 @@ func (c *clock) sameTime(in *input, r *record) int64 {
 	return r.timestamp
 }
 
-// extract calls the program's function for the event time.
-func extract(in *input, r *record) (_ int64, err error) {
+// decode decodes a record as the source will, and returns its event time.
+func (in *input) decode(r *record) (_ int64, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("the function for its event time has panicked: %v", cause)
+			err = fmt.Errorf("the program has panicked on it: %v", cause)
 		}
 	}()
-	key := in.keys.decoded
-	if key == nil {
-		key = reflect.New(in.source.KeyType).Interface()
-	} else if in.source.TimeField == 0 && r.key != nil { // only an extractor sees the key
-		err = in.keys.decode(r.key)
-	}
-	if err != nil {
-		return 0, err
-	}
-	return in.source.TimeOf(key, in.values.decoded, max(r.timestamp, 0))
+	in.raw = plan.Raw{Key: r.key, Value: r.value, Timestamp: max(r.timestamp, 0)}
+	return in.eventTime(&in.raw, plan.PartitionTime{Event: noTime, Stamp: noTime})
 }

@@ -18,7 +18,7 @@ type codec struct {
 	serde    *serdecore.Untyped // nil if the encoding is unknown
 	isJSON   bool               // the encoding is JSON already
 	verbatim bool               // text.FromText takes the content of a string, and not JSON
-	decoded  any                // points to the result of decode
+	decoded  any                // a pointer, for canonical
 }
 
 func newCodec(text serdecore.Text) *codec {
@@ -47,12 +47,15 @@ func (c *codec) encode(value jsontext.Value) ([]byte, error) {
 	return c.text.FromText(string(value))
 }
 
-// decode checks encoded bytes, and stores their value in c.decoded.
-func (c *codec) decode(data []byte) error {
-	if c.serde == nil {
-		return nil
+// canonical returns the bytes that the program would write for an encoded key. Equal keys must have equal bytes.
+func (c *codec) canonical(key []byte) ([]byte, error) {
+	if !c.isJSON {
+		return key, nil
 	}
-	return c.serde.Decode(c.decoded, data)
+	if err := c.serde.Decode(c.decoded, key); err != nil {
+		return nil, err
+	}
+	return c.serde.Encode(c.decoded)
 }
 
 // toJSON returns encoded bytes as JSON on one line. The result may alias the argument.

@@ -93,10 +93,8 @@ func (d *decoder) encodeKey() (_ []byte, err error) {
 		return nil, err
 	}
 	key, err := keys.encode(d.key)
-	if err == nil && keys.isJSON { // equal keys must have equal bytes
-		if err = keys.decode(key); err == nil {
-			key, err = keys.serde.Encode(keys.decoded)
-		}
+	if err == nil {
+		key, err = keys.canonical(key)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("key: %w", err)

@@ -23,6 +23,8 @@ type input struct {
 	files        []string
 	keys, values *codec
 	times        *timeFormat
+	eventTime    plan.EventTime
+	raw          plan.Raw // its argument
 
 	keyNames            []string // the columns of the key; none: every record has fixedKey
 	keyFields           []field  // the fields that keyNames fill; nil: one column has the whole key
@@ -32,6 +34,7 @@ type input struct {
 
 func newInput(b Binding, source *plan.Node) (_ *input, err error) {
 	in := &input{Binding: b, source: source, keys: newCodec(source.Keys), values: newCodec(source.Values), timeName: timeColumn}
+	in.eventTime = source.EventTimes()
 	if in.inputOptions, err = optionsOf[inputOptions](b); err != nil {
 		return nil, err
 	}

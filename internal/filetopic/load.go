@@ -106,11 +106,6 @@ func (l *load) admit(in *input, r *record) (int64, error) {
 	if size := len(r.key) + len(r.value); size > recordBytes {
 		return 0, fmt.Errorf("its record has %d bytes, and the limit is %d", size, recordBytes)
 	}
-	if r.value != nil {
-		if err := in.values.decode(r.value); err != nil {
-			return 0, err
-		}
-	}
 	at, err := l.timeOf(in, r)
 	if in.Order == "file" {
 		at = 0

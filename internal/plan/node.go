@@ -109,9 +109,6 @@ type Node struct {
 	// Extracts is true if a source's Decode returns another time than the record's timestamp. A record must then be
 	// decoded before its position in event-time order is known.
 	Extracts bool
-	// TimeOf returns the event time of a decoded record outside of a task. It is set if Extracts is true. The key and
-	// the value are pointers. A negative time means that the source would drop the record.
-	TimeOf func(key, value any, timestamp int64) (int64, error)
 	// DeclaresTime is true if the program has declared the event time of a source, or relies on its timestamps.
 	DeclaresTime bool
 	// TimeField identifies the field from which a source takes the time of every record, so that two sources can be

@@ -27,17 +27,6 @@ func (t *Timing) describe(n *plan.Node, partial bool) {
 	if t.By == nil && !partial {
 		n.TimeField = t.FieldID
 	}
-	if n.Extracts {
-		n.TimeOf = t.timeOf
-	}
-}
-
-// timeOf is [plan.Node.TimeOf].
-func (t *Timing) timeOf(key, value any, timestamp int64) (int64, error) {
-	if t.By != nil {
-		return t.By(Record{Key: key, Value: value, Timestamp: timestamp}, -1), nil
-	}
-	return millis(t.Field(value))
 }
 
 // timeOfValue sets and returns the event time of the decoded record.
