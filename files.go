@@ -62,7 +62,11 @@ func (f Files) run(ctx context.Context, t *processor.Topology, cfg Config, termi
 		return err
 	}
 	defer func() { err = errors.Join(err, job.Close()) }()
-	defer detach(graph, log)()
+	if graph.Connectors != nil {
+		log.Warn("the program's connectors do not run over files")
+	}
+	defer graph.Isolate()()
+	defer graph.OrderUpdates()()
 	for _, registry := range graph.Schemas.Registries() {
 		restore, err := registry.ReadOnly()
 		if err != nil {
@@ -110,24 +114,6 @@ func logUnbound(log *slog.Logger, job *filetopic.Job) {
 	}
 	if len(outputs) > 0 {
 		log.Info("output topics without a file are discarded", "topics", outputs)
-	}
-}
-
-// detach makes a topology read its topics from their start, and removes its connectors, whose positions in the outside
-// world belong to the live application. It returns a function that undoes both.
-func detach(g *plan.Graph, log *slog.Logger) (restore func()) {
-	connectors, resets := g.Connectors, make([]plan.Reset, len(g.Nodes))
-	if g.Connectors = nil; connectors != nil {
-		log.Warn("the program's connectors do not run over files")
-	}
-	for i, n := range g.Nodes {
-		resets[i], n.Reset = n.Reset, plan.Reset{}
-	}
-	return func() {
-		g.Connectors = connectors
-		for i, reset := range resets {
-			g.Nodes[i].Reset = reset
-		}
 	}
 }
 

@@ -156,6 +156,26 @@ func TestAStreamWithoutTimesKeepsItsOrderAndSeesTheWholeTable(t *testing.T) {
 	f.want("named.txt", want.String())
 }
 
+func TestTheUpdatesOfACountFollowTheOrderOfTheRows(t *testing.T) {
+	var words, want strings.Builder
+	counts := map[int]int{}
+	for i := range 3000 {
+		counts[i*i%5]++
+		fmt.Fprintln(&words, i*i%5)
+		fmt.Fprintf(&want, "%d:%d\n", i*i%5, counts[i*i%5])
+	}
+	f := newFolder(t, map[string]string{"words.txt": words.String()})
+	top := processor.NewTopology("words")
+	in := kstream.From(top, topic.Unkeyed[string]("words"))
+	kstream.FromTable(in.GroupBy("by-word", func(_ topic.NoKey, word string) string { return word }).Count("counts")).
+		Map(func(word string, n opt.V[int64]) (string, string) { return word, fmt.Sprint(word, ":", n.Value) }).
+		To(topic.Of[string, string]("updates"))
+	in.GroupBy("all", func(topic.NoKey, string) topic.NoKey { return topic.NoKey{} }).Count("total").To(topic.Of[topic.NoKey, int64]("total"))
+	check(t, f.run(top, f.bind("words", "words.txt"), append(f.bind("updates", "updates.txt", "format", "lines"), f.bind("total", "total.csv")...)))
+	f.want("updates.txt", want.String())
+	f.want("total.csv", "value\n3000\n")
+}
+
 func TestAFailedRunLeavesTheOldOutputAndNothingElse(t *testing.T) {
 	f := newFolder(t, map[string]string{"in.txt": "a\n", "out.csv": "old"})
 	top := processor.NewTopology("failing")

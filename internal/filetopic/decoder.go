@@ -175,6 +175,9 @@ func (d *decoder) appendObject(dst []byte, fields []field, cells []jsontext.Valu
 	dst = append(dst, '{')
 	for i, f := range fields {
 		if isNull(cells[i]) {
+			if cells[i] != nil && d.tabular && f.shape.kind == kindNumber && !f.optional && d.in.Missing != "zero" {
+				return dst, fmt.Errorf("%w: fill it, or set missing=zero", d.lacks(f.name, cells[i]))
+			}
 			continue
 		}
 		if dst, err = d.append(appendName(dst, f.name), f.shape, cells[i]); err != nil {

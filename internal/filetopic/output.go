@@ -43,7 +43,7 @@ func newOutput(b Binding, sinks []*plan.Node) (_ *output, err error) {
 		if sinks[0].Keyless {
 			out.Key = cmp.Or(out.Key, none)
 		}
-		if !slices.ContainsFunc(sinks, func(n *plan.Node) bool { return !n.Table }) {
+		if !slices.ContainsFunc(sinks, func(n *plan.Node) bool { return !n.Updates }) {
 			out.Rows = cmp.Or(out.Rows, "latest")
 		}
 	}

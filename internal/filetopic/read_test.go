@@ -137,6 +137,7 @@ func TestBadInputIsAnErrorThatNamesItsCause(t *testing.T) {
 		{"orders=a.csv,key=id", "id,item_count\na,1\n,2\n", `a.csv, line 3: its column "id" is empty`},
 		{"orders=a.csv,key=id", "id,item_count\na,1\n\nb,many\n", `a.csv, line 4: column "item_count" has "many": it is not a number`},
 		{"orders=a.csv,key=id", "id,item_count\na,1.5\n", `line 2: decode the value: json(filetopic.order): field "item_count"`},
+		{"orders=a.csv,key=id", "id,item_count\na,\n", `line 2: its column "item_count" is empty: fill it, or set missing=zero`},
 		{"orders=a.csv,key=id", "id;item_count\na;1.234\n", "set csv.decimal"},
 		{"orders=a.csv,key=id", "id,amount\na,1\n", "fields without a column (item_count), and the columns are id, amount"},
 		{"orders=a.jsonl,key=id", `{"id":"a","amount":1}`, "a.jsonl: filetopic.order has fields without a column (item_count)"},

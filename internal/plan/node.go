@@ -69,6 +69,8 @@ type Node struct {
 	Direct bool
 	// Table is true if the topic of a source or a sink holds the rows of a table, which must not expire.
 	Table bool
+	// Updates is true if a sink writes the changes of a table. Unlike Table, it also holds for a table without keys.
+	Updates bool
 	// Rekeyed is true if the keys of an operator's input may differ from the keys by which it was partitioned.
 	Rekeyed bool
 	// Recoded is true if downstream operators encode the node's keys differently from the encoding by which they were

@@ -28,15 +28,15 @@ func (g *Graph) BeginTrial(t *Trial) (end func(), _ error) {
 	if g.runs || g.InTrial() {
 		return nil, errors.New("the topology has been started, and a trial would mute it: build a new one for the trial")
 	}
-	connectors, resets := g.Connectors, map[*Node]Reset{}
-	g.Connectors = nil
+	restore := g.Isolate()
 	for _, n := range g.Nodes {
-		resets[n], n.Reset, n.Trial = n.Reset, Reset{}, t
+		n.Trial = t
 	}
 	return func() {
-		g.Connectors, g.runs = connectors, false
-		for n, reset := range resets {
-			n.Reset, n.Trial = reset, nil
+		restore()
+		g.runs = false
+		for _, n := range g.Nodes {
+			n.Trial = nil
 		}
 	}, nil
 }

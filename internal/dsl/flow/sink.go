@@ -23,7 +23,8 @@ func (s Stream) Sink(topic string, internal bool, keys, values serdecore.Untyped
 	describeKeys(n, s.Key.Reflect())
 	writesSchemas(s.T, n, schemabinding.Writes, keys.Link(), values.Link())
 	n.ByHome = !internal && keys.Suffix == 0 && s.Keys.Suffix > 0
-	n.Table = s.Node.Op == plan.TableChanges && !internal && !n.Keyless
+	n.Updates = s.Node.Op == plan.TableChanges && !internal
+	n.Table = n.Updates && !n.Keyless
 	n.Use = plan.Use{Forgets: true, BorrowsKeys: keys.Traits().AppendsVerbatim && !n.ByHome, BorrowsHeaders: true}
 	n.Make = func(env plan.Env, _ []any) (any, error) {
 		if n.ByHome {
@@ -38,7 +39,7 @@ func (s Stream) Sink(topic string, internal bool, keys, values serdecore.Untyped
 func (s *Stream) TableSink(out *topicdef.Untyped) {
 	CheckTopic(s.T, out)
 	n := s.Sink(out.Name, false, out.Keys, out.Values)
-	n.Table = !n.Keyless // a compacted topic rejects null keys
+	n.Updates, n.Table = true, !n.Keyless // a compacted topic rejects null keys
 }
 
 // partitionByInnerKey partitions windowed keys by the key without its window, for one task.
