@@ -120,6 +120,8 @@ func (m *watermarker) runToEnd(ctx context.Context) {
 			m.app.log.Warn("the progress of the run can't be read", "err", err)
 		}
 		switch {
+		case m.growing >= steadyAfter:
+			every = steadyRound
 		case time.Since(m.changed) > stalledAfter:
 			every = slowRound
 		case e.run.Load().Step > ending.Reading:

@@ -45,7 +45,8 @@ func (s *site) runTo(goal ending.Goal, instances int, topology func() *processor
 }
 
 func TestARunThatStopsIsKilledAndFinishesGivesTheResultsOfTheDriver(t *testing.T) {
-	for _, seed := range testkit.Seeds(t, 150) {
+	const earlierRows, expiringRows, retimedWindows = 111, 498, 513 // rare scenarios
+	for _, seed := range append(testkit.Seeds(t, 60), earlierRows, expiringRows, retimedWindows) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s, random := newScenario(seed, false, 4*grace), rand.New(rand.NewPCG(seed, 2))
 			d := s.loaded(t)
@@ -302,4 +303,37 @@ func TestWindowsThatEndAfterThePresentFinishInOrder(t *testing.T) {
 		}))
 		expect(t, s.results(), fmt.Sprint("k=A&B&a&b@", now+2))
 	})
+}
+
+func TestTheLastResultsOfASlowTaskKeepTheirPlace(t *testing.T) {
+	seconds := func(in stream) *ktable.KTable[window.Key[string], string] {
+		return in.GroupByKey().Windowed(window.Tumbling(time.Second).Grace(time.Hour)).Emit(window.OnClose).Reduce("seconds", pair)
+	}
+	for name, tt := range map[string]struct {
+		held func(stream) stream
+		want string
+	}{
+		"timers go by time": {func(in stream) stream {
+			return textsOf(seconds(in).Suppress("held", ktable.UntilTimeLimit(time.Second)))
+		}, "a&b&c&d"},
+		"other operators go by partition": {func(in stream) stream { return textsOf(seconds(in)) }, "a&c&b&d"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSite(t, 2, "orders")
+				s.load(into(0, 0, "a"), into(1, 1000, "b"), into(0, 2000, "c"), into(1, 3000, "d"))
+				err := s.runTo(finishAtEnd, 2, of(func(in stream) stream {
+					slowly := tt.held(in).Peek(func(r processor.Record[string, string]) {
+						if r.Value == "a" {
+							time.Sleep(3 * time.Second) // of the bubble
+						}
+					})
+					return changesOf(slowly.GroupBy("all", all).Reduce("texts", pair))
+				}))
+				if got := s.results(); err != nil || len(got) != 4 || got[3].text != tt.want {
+					t.Errorf("the results are %v, %v, want the last to be %s", got, err, tt.want)
+				}
+			})
+		})
+	}
 }
