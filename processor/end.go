@@ -63,7 +63,8 @@ func (s Summary) String() string {
 }
 
 // AwaitEnd waits until the tasks of all instances have reached Config.End, and the sink connectors have written the
-// results. The App then processes no more records, but its stores can be queried until it is closed.
+// results. The App keeps running until it is closed, so its stores can be queried. It processes more records only if
+// another instance starts, and so moves the end.
 func (a *App) AwaitEnd(ctx context.Context) (Summary, error) {
 	if err := a.engine.AwaitEnd(ctx); err != nil {
 		return Summary{}, err

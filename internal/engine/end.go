@@ -26,7 +26,7 @@ type ender struct {
 	*env
 	finishes ending.Finishes
 	run      atomic.Pointer[ending.Run] // nil until begin returns
-	reached  chan struct{}              // closed when the run is done
+	reached  chan struct{}              // closed when a run is done
 	meter    endMeter
 
 	// Owned by the goroutine of App.control, and then by the watermarker.
@@ -110,10 +110,20 @@ func (e *ender) follow(run *ending.Run) error {
 	if run.Goal != *e.cfg.End {
 		return fmt.Errorf("%w: this one is to %s, and a later one is to %s", errOtherEnd, e.cfg.End, run.Goal)
 	}
-	if e.run.Store(run); run.Done {
+	if e.run.Store(run); run.Done && !isClosed(e.reached) {
 		close(e.reached)
 	}
 	return nil
+}
+
+// checkForNewRun follows the run of an instance that has started after the end was reached. That run needs the tasks
+// of this instance too.
+func (e *ender) checkForNewRun(ctx context.Context) error {
+	run, err := e.runs.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	return e.follow(run)
 }
 
 // observe moves the run to its next step if the commits of a round allow it, and returns the run. It adapts the round
@@ -190,7 +200,7 @@ func (e *ender) warnIfStalled(awaited ending.Input) {
 }
 
 // AwaitEnd waits until all tasks of the application have reached Config.End. The App then keeps running, but processes
-// no more records.
+// no more records unless another instance starts.
 func (a *App) AwaitEnd(ctx context.Context) error {
 	if a.ender == nil {
 		return errors.New("the application has no end: set Config.End")

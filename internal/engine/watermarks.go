@@ -108,9 +108,16 @@ func (m *watermarker) run(ctx context.Context) {
 
 // runToEnd replaces run if the input has an end. Rounds then run all the time, because they also find that end.
 func (m *watermarker) runToEnd(ctx context.Context) {
-	for e := m.app.ender; !e.run.Load().Done; {
-		began, every := time.Now(), roundInterval
-		switch err := m.runRound(ctx, m.waitingTasks()); {
+	for e := m.app.ender; ; {
+		var err error
+		began, every := time.Now(), idleRound
+		if e.run.Load().Done {
+			m.published.Store(nil)
+			err = e.checkForNewRun(ctx)
+		} else {
+			err, every = m.runRound(ctx, m.waitingTasks()), m.endInterval()
+		}
+		switch {
 		case errors.Is(err, errOtherEnd):
 			m.app.fail(err)
 			return
@@ -119,19 +126,23 @@ func (m *watermarker) runToEnd(ctx context.Context) {
 		case err != nil && ctx.Err() == nil && m.failed.due(began, logInterval):
 			m.app.log.Warn("the progress of the run can't be read", "err", err)
 		}
-		switch {
-		case m.growing >= steadyAfter:
-			every = steadyRound
-		case time.Since(m.changed) > stalledAfter:
-			every = slowRound
-		case e.run.Load().Step > ending.Reading:
-			every = endRound
-		}
 		if backoff.Sleep(ctx, every-time.Since(began)) != nil {
 			return
 		}
 	}
-	m.published.Store(nil)
+}
+
+// endInterval returns the time between two rounds of a run to an end.
+func (m *watermarker) endInterval() time.Duration {
+	switch {
+	case m.growing >= steadyAfter:
+		return steadyRound
+	case time.Since(m.changed) > stalledAfter:
+		return slowRound
+	case m.app.ender.run.Load().Step > ending.Reading:
+		return endRound
+	}
+	return roundInterval
 }
 
 func (m *watermarker) waitingTasks() (waiting []*assignedTask) {

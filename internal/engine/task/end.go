@@ -92,11 +92,14 @@ func (t *Task) placeResults(step ending.Step) {
 }
 
 // isEnding reports whether all input has been read. Wall-clock punctuations then stop, or the run might never settle.
-// They continue while records wait for a retry.
-func (t *Task) isEnding() bool { return t.end.step >= ending.Settling && !t.awaitsRetries() }
-
-func (t *Task) awaitsRetries() bool {
-	return t.end.run.Goal.Finish && slices.ContainsFunc(t.retries, func(r *retries) bool { return r.waiting.Load() > 0 })
+// In a run that finishes, they continue while records wait for a retry.
+func (t *Task) isEnding() bool {
+	e := &t.end
+	if e.step < ending.Settling && e.finished == 0 {
+		return false
+	}
+	finishes := e.finished > 0 || e.run.Goal.Finish
+	return !finishes || !slices.ContainsFunc(t.retries, func(r *retries) bool { return r.waiting.Load() > 0 })
 }
 
 // isSettled reports whether the task has nothing to do in the current step, unless it gets another record. That

@@ -337,3 +337,22 @@ func TestTheLastResultsOfASlowTaskKeepTheirPlace(t *testing.T) {
 		})
 	}
 }
+
+func TestAnInstanceThatStaysAfterTheEndJoinsTheNextRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, 2, "orders")
+		s.load(into(0, 10, "a"), into(1, 20, "b"))
+		s.end = &stopAtEnd
+		s.start(perMinute())
+		first := s.apps[0]
+		if err := first.AwaitEnd(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		s.load(into(0, 30, "c"), into(1, minute, "d"))
+		expect(t, s.results())
+		s.apps = nil
+		s.mustRunTo(stopAtEnd, perMinute)
+		s.apps = append(s.apps, first)
+		expect(t, s.results(), "k=a&b&c@30")
+	})
+}
