@@ -133,8 +133,8 @@ type sliceRelease struct {
 	to    int64
 	limit int64 // of the stacks
 
-	key  []byte
-	done int64 // the windows of key have been released up to this time
+	key  []byte // never nil, which would be a null
+	done int64  // the windows of key have been released up to this time
 }
 
 // releaseSlices is release for a store of slices. The index has the first window of each slice, and the next window of
@@ -142,7 +142,7 @@ type sliceRelease struct {
 func (s *WindowCore) releaseSlices(to int64, fn releaser) error {
 	for k := s.clock; !k.releaseIfNoneDue(to); {
 		from := max(s.NextRelease(), 0)
-		r := sliceRelease{s: s, to: min(to, s.endOfSegment(from)), limit: s.stacksLimit(), done: NoTime}
+		r := sliceRelease{s: s, to: min(to, s.endOfSegment(from)), limit: s.stacksLimit(), key: []byte{}, done: NoTime}
 		s.deepenStacks()
 		err := r.indexed(fn)
 		if err == nil && r.to > k.waiting.completeUpTo {
