@@ -140,6 +140,9 @@ func detect[K, V any](s *kstream.Grouped[K, V], name string, all Patterns[V], op
 	for _, m := range machines {
 		out.Node.DelayMs = max(out.Node.DelayMs, o.lateness+m.within+1) // a match may wait for a preferred one
 	}
+	if !slices.ContainsFunc(machines, func(m *machine[V]) bool { return m.within == 0 }) {
+		def.ReachMs = out.Node.DelayMs
+	}
 	return (*kstream.KStream[K, found[V]])(flow.NewHandle(&out))
 }
 

@@ -15,12 +15,26 @@ func (s *KStream[K, V]) Foreach(do func(processor.Record[K, V])) {
 }
 
 func foreach(s *flow.Stream, do func(flow.Record)) {
-	out := s.Then("foreach", "", s.Types, func(plan.Env, *plan.Node, flow.Entry) flow.Entry {
-		return func(r flow.Record) error {
+	out := s.Then("foreach", "", s.Types, func(env plan.Env, n *plan.Node, _ flow.Entry) flow.Entry {
+		return unlessMuted(env, n, func(r flow.Record) error {
 			do(r)
 			return nil
-		}
+		})
 	})
 	out.Node.Use.TakesHeaders, out.Node.SideEffects = true, true
 	whenMuted(&out, discard)
+}
+
+// unlessMuted wraps a side effect, so that it is skipped while the application reprocesses from a later time.
+func unlessMuted(env plan.Env, n *plan.Node, effect flow.Entry) flow.Entry {
+	muted := env.Muted(n)
+	if muted == nil {
+		return effect
+	}
+	return func(r flow.Record) error {
+		if muted(r.Timestamp) {
+			return nil
+		}
+		return effect(r)
+	}
 }

@@ -209,7 +209,7 @@ func joinBuffer[K, V any](t *processor.Topology, name string, keys serde.Serde[K
 		o.Needed = within.KeepMs()
 	}
 	return plan.GraphOf(t).AddStore(&plan.Store{
-		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix},
+		Name: name, Site: plan.Site(), Rows: plan.Rows{Suffix: keys.Suffix}, ReachMs: max(within.BeforeMs(), within.AfterMs()) + within.GraceMs() + 1,
 		Rules: plan.Rules{Windows: fmt.Sprintf("%v before to %v after", plan.Ms(within.BeforeMs()), plan.Ms(within.AfterMs())), GraceMs: within.GraceMs()},
 		Java:  plan.Java{Same: true},
 		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {

@@ -127,7 +127,7 @@ func tryFilter(s *flow.Stream, keep func(flow.Record) (bool, error)) *flow.Strea
 
 func tryForeach(s *flow.Stream, do flow.Entry, o endOptions) {
 	out := s.Then("foreach", "", s.Types, func(env plan.Env, n *plan.Node, _ flow.Entry) flow.Entry {
-		return func(r flow.Record) error { return retry(env, n, do, r, do(r)) }
+		return unlessMuted(env, n, func(r flow.Record) error { return retry(env, n, do, r, do(r)) })
 	})
 	out.Node.Use.TakesHeaders = true
 	whenMuted(&out, discard)

@@ -197,10 +197,11 @@ func (ts *taskStarter) tryOpen(t *assignedTask) error {
 // locate waits for the start offsets of a task's inputs. It returns, by topic, the offsets that are committed, with
 // their metadata. A restarted task reads its committed offsets again.
 //
-// In three cases, locate commits a start offset before any record is processed. The first is a task with stores, so that
+// In four cases, locate commits a start offset before any record is processed. The first is a task with stores, so that
 // a changelog with records but no committed offsets proves that the offsets were lost. The second is a start offset
 // that depends on the current time, because after a crash it would be later and skip records. The third is a run
-// to an end, whose progress is committed with the offset of each input.
+// to an end, whose progress is committed with the offset of each input. The fourth is a task that inherits a
+// [task.Rewind].
 func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[kafkaio.Partition]*inputState) (map[string]task.Origin, error) {
 	a := ts.app
 	parts := slices.Collect(maps.Keys(inputs))
@@ -219,6 +220,10 @@ func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[k
 			}
 		}
 	}
+	rewind, err := a.offsets.inheritedRewind(ctx, t.sub, found)
+	if err != nil {
+		return nil, err
+	}
 	origins, fresh := map[string]task.Origin{}, map[kafkaio.Partition]kafkaio.Position{}
 	for p, at := range found {
 		if at.err != nil {
@@ -228,9 +233,9 @@ func (ts *taskStarter) locate(ctx context.Context, t *assignedTask, inputs map[k
 		in.position.Store(at.Offset)
 		in.fetched.Store(at.Offset)
 		in.end.Store(at.end)
-		if !at.committed && (len(t.sub.Stores) > 0 || a.topics.Load().Resets[p.Topic].From != plan.ResetStart || a.ender != nil) {
+		if !at.committed && (len(t.sub.Stores) > 0 || a.topics.Load().Resets[p.Topic].From != plan.ResetStart || a.ender != nil || rewind != task.Rewind{}) {
 			if at.Metadata == "" {
-				at.Metadata = task.NewMetadata()
+				at.Metadata = rewind.Metadata()
 			}
 			fresh[p], at.committed = at.Position, true
 		}

@@ -47,6 +47,12 @@ type Env interface {
 	Combine(sink *Node, flush func() error) (*Node, Combining)
 	// Tombstones returns the function through which source sends tombstones to target. See [Node.Delete].
 	Tombstones(source, target *Node) any
+	// Muted returns a function that reports whether a side effect of n with a given timestamp must be skipped, because
+	// the application is reprocessing from a later time. It returns nil if none is. Outputs are muted already.
+	Muted(n *Node) func(timestamp int64) bool
+	// WholeFrom returns the time before which a window of n may lack records, because the application is reprocessing
+	// input whose start is missing. Otherwise it returns NoTime.
+	WholeFrom(n *Node) int64
 	// Current describes the input record that is being processed.
 	Current() *Current
 	// Drop counts a record that the operator n drops by design, under the given reason.

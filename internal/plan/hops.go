@@ -32,6 +32,7 @@ type Writer struct {
 
 // An ordering holds the event-time ordering rules that all sub-topologies of a plan share.
 type ordering struct {
+	flows     flows
 	hops      map[string]*Hop  // by topic
 	places    map[string]int32 // see [Sub.PlaceOf]; by source topic or topic pattern
 	unordered map[string]bool  // repartition topics whose order does not matter, and which are therefore not hops
@@ -76,7 +77,7 @@ func (s *Sub) PlaceOf(topic string) (place int32) {
 // findOrder fills in the hops of a plan, and the ordering of its sub-topologies.
 func (g *Graph) findOrder(p *Plan, f flows, root func(*Node) *Node, precedence map[string]Precedence) {
 	subs := map[*Node]*Sub{}
-	o := &ordering{hops: map[string]*Hop{}, places: map[string]int32{}, unordered: map[string]bool{}}
+	o := &ordering{flows: f, hops: map[string]*Hop{}, places: map[string]int32{}, unordered: map[string]bool{}}
 	for _, s := range slices.Concat(p.Subs, p.Globals) {
 		s.order = o
 		for _, n := range s.Nodes {

@@ -137,6 +137,8 @@ type Node struct {
 	MayRetime bool
 	// Expires is true if an operator deletes rows by stream time, or by its watermark if [TimeRule.Follows] is set.
 	Expires bool
+	// Sessions is true if an operator's windows have no maximum length, so that it must apply [Env.WholeFrom] itself.
+	Sessions bool
 	// Shortcut is true for the operators of a foreign-key join that emit nothing if the join's topics are ordered.
 	Shortcut bool
 	// LooksUp is the node whose rows an operator reads; nil: it uses only its own stores.
@@ -210,6 +212,9 @@ type Store struct {
 	PerPartition bool
 	// MaxDisorderMs is how far records may be out of order before the store's operator fails; 0: no limit.
 	MaxDisorderMs int64
+	// ReachMs is how long before the timestamp of a result the records that the store contributes to it may lie,
+	// including the grace period; 0: there is no limit.
+	ReachMs int64
 	// Rules are the settings of the store, such as its windows, that the topology description lists.
 	Rules Rules
 	// Java is used when state is taken over from Kafka Streams.

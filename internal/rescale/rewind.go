@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/topicadmin"
 )
 
-// ReadLayout returns the layout of an application, which is empty if the application has written none.
-func ReadLayout(ctx context.Context, cfg kafkaio.Config) (*layout.Layout, error) {
+// readLayout returns the layout of an application, which is empty if the application has written none.
+func readLayout(ctx context.Context, cfg kafkaio.Config) (*layout.Layout, error) {
 	c, err := topicadmin.Connect(cfg, nil)
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func ReadLayout(ctx context.Context, cfg kafkaio.Config) (*layout.Layout, error)
 // CheckRewind returns an error if resetting an application to the given offsets would feed its stores records from
 // before a rescale. Those records are still partitioned by the old partition count.
 func CheckRewind(ctx context.Context, cfg kafkaio.Config, to map[kafkaio.Partition]int64) error {
-	l, err := ReadLayout(ctx, cfg)
+	l, err := readLayout(ctx, cfg)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func AddStore(g *plan.Graph, name, keys string, period, periods int64) *plan.Sto
 	encoded := serde.Bytes
 	encoded.Name = keys
 	return g.AddStore(&plan.Store{
-		Name: name, Site: plan.Site(),
+		Name: name, Site: plan.Site(), ReachMs: periods * period,
 		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
 			return statestore.CoreOf(statestore.OpenWindow(name, encoded, marks, statestore.WindowOptions{Size: period, Retention: periods * period}, base, opt))
 		},

@@ -37,7 +37,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 		Brief: o.Emit != window.OnCommit, UntilReleased: o.Emit == window.OnClose,
 	}
 	def := plan.GraphOf(in.T).AddStore(&plan.Store{
-		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, 1),
+		Name: name, Site: plan.Site(), Rows: closingRows(name, keys.Suffix, o, 1), ReachMs: least + 1,
 		Rules: plan.Rules{Windows: fmt.Sprintf("sessions with a gap of %v", plan.Ms(spec.GapMs())), GraceMs: spec.GraceMs()},
 		Java:  plan.Java{Same: true},
 		Open: func(base statestore.BackingStore, opt statestore.Options) statestore.Core {
@@ -46,6 +46,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 	})
 	need, pending := &oldValueNeed{}, pendingUpdatesFor(o.Emit)
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.SessionKey[K], A](), late, func(env plan.Env, n *plan.Node, next, late flow.Entry) (self flow.Entry) {
+		next = wholeSessions[K](env.WholeFrom(n), next)
 		s := &sessionAggregation[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, gap: spec.GapMs(), grace: spec.GraceMs(), init: init, merge: merge, emit: o.Emit,
 			store: statestore.Typed[*statestore.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, updater.sharing(next))), late: late,
@@ -71,7 +72,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 		}
 	}, def)
 	out.Keys = serdeconv.Erase(window.SessionKeys(keys))
-	if late == nil {
+	if out.Node.Sessions = true; late == nil {
 		out.Node.Use = updater.use(untypedKeys, o.Emit)
 	}
 	if out.Node.UsesWatermark, out.Node.Untimely = true, o.Emit == window.OnCommit; o.Emit == window.OnClose {
@@ -93,6 +94,20 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 			})
 		},
 	}, out.Node)
+}
+
+// wholeSessions forwards only the sessions that start at the time from or later. An earlier one may have begun in input
+// that is missing.
+func wholeSessions[K any](from int64, next flow.Entry) flow.Entry {
+	if from == plan.NoTime {
+		return next
+	}
+	return func(r flow.Record) error {
+		if r.Key.(*window.SessionKey[K]).Start < from {
+			return nil
+		}
+		return next(r)
+	}
 }
 
 // A sessionAggregation is an aggregation over sessions in one task.

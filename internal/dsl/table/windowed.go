@@ -46,8 +46,8 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 	out.Node.UsesWatermark, out.Node.Untimely = true, o.Emit == window.OnCommit
 	allowShortcuts(out.Node, spec, updater, results, o, late != nil)
 	closes := timeCloseRule[K](spec, def, life)
-	if o.Emit == window.OnClose {
-		out.Node.DelayMs = closes.length + spec.GraceMs()
+	if def.ReachMs = closes.length + spec.GraceMs(); o.Emit == window.OnClose {
+		out.Node.DelayMs = def.ReachMs
 	}
 	return w.pending.watch(&Table{
 		changes: out, values: results, old: w.need, rows: w.rows, stores: []*plan.Store{def}, own: def, closes: closes,

@@ -28,6 +28,8 @@ type Layout struct {
 	Fields map[string][]plan.EncodingDescription `json:"fields,omitempty"`
 	// Outputs is nil in the layout of an older release.
 	Outputs *Outputs `json:"outputs,omitempty"`
+	// ReachMs is [plan.Plan.LongestReach]; nil: the layout is from a release that did not describe the reach.
+	ReachMs *int64 `json:"reachMs,omitempty"`
 
 	// Rescaled lists the inputs of stores that were rescaled since the last start.
 	Rescaled []string `json:"rescaled,omitempty"`
@@ -49,6 +51,10 @@ type Source struct {
 	Internal   bool       `json:"internal,omitempty"`
 	Reset      plan.Reset `json:"reset,omitzero"`
 	Place      Place      `json:"place"`
+	// Written is true if the topic is also an output of the application.
+	Written bool `json:"written,omitempty"`
+	// Remembered lists the stores whose rows may depend on arbitrarily old records of the topic.
+	Remembered []string `json:"remembered,omitempty"`
 }
 
 // A Store is a store with a changelog.

@@ -14,7 +14,7 @@ import (
 func Of(p *plan.Plan, known *topics.Set) *Layout {
 	m := known.Matches
 	d := describer{
-		Layout:  &Layout{Version: Version, Sources: map[string]Source{}, Internals: p.Internals(m), Groups: p.Copartitioned(m)},
+		Layout:  &Layout{Version: Version, Sources: map[string]Source{}, Internals: p.Internals(m), Groups: p.Copartitioned(m), ReachMs: new(p.LongestReach())},
 		readers: map[string]*plan.Node{}, writers: map[string]*plan.Node{},
 	}
 	for _, sub := range p.Subs {
@@ -26,10 +26,17 @@ func Of(p *plan.Plan, known *topics.Set) *Layout {
 	}
 	for _, sub := range p.Subs {
 		for _, n := range sub.Sources {
+			var remembered []string
+			if !n.Internal {
+				remembered = p.Remembers(n)
+			}
 			for _, topic := range m.Of(n) {
 				d.readers[topic] = n
 				place := Place{topic, known.KeySuffix(topic, cmp.Or(d.writers[topic], n).KeySuffix)}
-				d.Sources[topic] = Source{sub.Name, known.Topics[topic].Partitions, n.Internal, n.Reset, place}
+				d.Sources[topic] = Source{
+					Sub: sub.Name, Partitions: known.Topics[topic].Partitions, Internal: n.Internal, Reset: n.Reset, Place: place,
+					Written: !n.Internal && sub.ReadsBack(topic), Remembered: slices.Concat(d.Sources[topic].Remembered, remembered),
+				}
 			}
 		}
 		for _, def := range sub.Stores {

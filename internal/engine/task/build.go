@@ -39,6 +39,7 @@ func New(cfg Config) (*Task, error) {
 	t.saved.fresh = len(cfg.Start) == 0
 	t.saved.restore(cfg.Start, t.inputs.byTopic, t.wall.now)
 	t.saved.resumeStores(timedStores(t.stores))
+	t.resumeRewind()
 	for _, in := range t.inputs.all {
 		t.merge.open(in, &t.cfg)
 	}

@@ -17,6 +17,7 @@ import (
 type deadLetters struct {
 	outputs *topicOutputs
 	byTopic map[string]plan.Output
+	muted   func(timestamp int64) bool // nil unless the task has a [Rewind]
 }
 
 // letterHeader is the prefix of the headers that describe a failure (KIP-1034).

@@ -28,11 +28,11 @@ func (e env) Output(sink *plan.Node) plan.Output {
 	if sink.Stays {
 		return e.OutputAt(sink, e.t.id.Partition)
 	}
-	return e.t.sinks.openIntercepted(sink, sink.Topic, AnyPartition)
+	return e.open(sink, sink.Topic, AnyPartition)
 }
 
 func (e env) OutputTo(sink *plan.Node, topic string) plan.Output {
-	return e.t.sinks.openIntercepted(sink, topic, AnyPartition)
+	return e.open(sink, topic, AnyPartition)
 }
 
 func (e env) Partitions(sink *plan.Node) int32 {
@@ -43,7 +43,7 @@ func (e env) Partitions(sink *plan.Node) int32 {
 }
 
 func (e env) OutputAt(sink *plan.Node, partition int32) plan.Output {
-	return e.t.sinks.openIntercepted(sink, sink.Topic, partition)
+	return e.open(sink, sink.Topic, partition)
 }
 
 func (e env) Tombstones(source, target *plan.Node) any {

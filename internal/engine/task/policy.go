@@ -206,5 +206,8 @@ func (ep *errorPolicy) sendDeadLetter(topic string, e *RecordError) error {
 	} else if raw == nil {
 		raw = &plan.Raw{Timestamp: max(ep.streams.running.now, 0)}
 	}
+	if ep.letters.muted != nil && ep.letters.muted(raw.Timestamp) {
+		return nil
+	}
 	return ep.letters.send(topic, raw, e)
 }

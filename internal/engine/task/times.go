@@ -193,9 +193,7 @@ func (t *Task) metadata(in *input, offset int64) string {
 }
 
 // NewMetadata returns the metadata to commit with an input's offset before the task has seen a record.
-func NewMetadata() string {
-	return committedTimes{partition: plan.NoTime, stream: plan.NoTime}.encode()
-}
+func NewMetadata() string { return Rewind{}.Metadata() }
 
 // encode returns the metadata string.
 func (m committedTimes) encode() string {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
@@ -41,7 +42,7 @@ type reset struct {
 	to            target
 	state         string
 	dryRun, force bool
-	allowPartial  bool // --allow-partial-windows
+	allowPartial  bool // --allow-partial-results
 }
 
 // An appReport is the output of "app reset --json".
@@ -52,6 +53,11 @@ type appReport struct {
 	Offsets     []move   `json:"offsets"`       // of input topics
 	Deleted     []string `json:"deletedTopics"` // internal topics
 	State       string   `json:"deletedState,omitempty"`
+	// Partial lists stores that are rebuilt from part of their input.
+	Partial []string `json:"partialStores,omitempty"`
+	// From is the event time from which results are sent, and Complete the time from which the input has no gap.
+	From     time.Time `json:"resultsFrom,omitzero"`
+	Complete time.Time `json:"inputCompleteFrom,omitzero"`
 }
 
 func newAppReset(f *cli.Flags) *cobra.Command {
@@ -67,8 +73,11 @@ Output that it has written to other topics stays. Stores on disk are rebuilt aut
 The reset is rejected while the application's group has members. --force removes them: use it
 for instances that have died and whose session has not timed out yet.
 
-The reset is also rejected if it would delete windows and skip some of their input. The windows
-would be rebuilt from only part of their records, and would overwrite the complete results.`,
+With --to-datetime or --by-duration, the application reads its input from the start, to rebuild
+its state, and sends only the results from that event time on.
+
+The reset is rejected if windows would be rebuilt from only part of their records, and would
+overwrite the complete results. A reset to a time is also rejected if any other store would be.`,
 		Example: `  millrace app reset shop --dry-run
   millrace app reset shop --to-datetime 2026-11-01T00:00:00Z --state millrace-data/state
   millrace app reset shop --input-topics orders,users --shift -1000`,
@@ -98,10 +107,12 @@ would be rebuilt from only part of their records, and would overwrite the comple
 	p.StringVar(&r.state, "state", "", "state `directory` on this machine, <data>/state, from which to delete the application's stores")
 	p.BoolVar(&r.dryRun, "dry-run", false, "show what would be done, and change nothing")
 	p.BoolVar(&r.force, "force", false, "remove remaining group members, and allow rewinding to before a rescale")
-	p.BoolVar(&r.allowPartial, "allow-partial-windows", false, "allow skipping input of windows, although partial results may overwrite complete ones")
+	p.BoolVar(&r.allowPartial, "allow-partial-results", false, "rebuild stores from incomplete input, although partial results may overwrite complete ones")
 	_ = cmd.RegisterFlagCompletionFunc("input-topics", f.Topics())
 	_ = cmd.MarkFlagDirname("state")
 	r.to.add(cmd)
+	p.Lookup("to-datetime").Usage = "send results from this event `time` on: 2006-01-02T15:04:05Z, ms since the epoch"
+	p.Lookup("by-duration").Usage = "like --to-datetime, for the time this long ago"
 	return cmd
 }
 
@@ -128,10 +139,7 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 	if report.Offsets, err = r.moves(ctx, adm, committed); err != nil {
 		return nil, err
 	}
-	if err := r.checkRewind(ctx, report.Offsets); err != nil {
-		return nil, err
-	}
-	if err := r.checkWindows(ctx, adm, report, committed); err != nil {
+	if err := r.keepWhole(ctx, adm, report, committed); err != nil {
 		return nil, err
 	}
 	cluster, err := clusterID(ctx, adm)
@@ -150,6 +158,30 @@ func (r *reset) run(ctx context.Context, adm *kadm.Client, cl *kgo.Client) (*app
 		return report, nil
 	}
 	return report, r.execute(ctx, adm, cl, report, members, committed, cluster)
+}
+
+// keepWhole makes sure that no partial result follows from the reset. For a reset to a time, it changes the moves.
+func (r *reset) keepWhole(ctx context.Context, adm *kadm.Client, report *appReport, committed kadm.OffsetResponses) error {
+	c, err := kafkaio.Open(r.conn)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	topics, err := c.AllTopics(ctx)
+	if err != nil {
+		return err
+	}
+	l := new(layout.Layout)
+	if err := layout.Load(ctx, c, plan.LayoutTopic(r.app), topics, l); err != nil && !r.allowPartial {
+		return fmt.Errorf("read the application's layout: %w; --allow-partial-results resets without it", err)
+	}
+	if r.rewinds(report.Offsets, committed, topics) {
+		return rewinder{r, c, l, topics, committed}.plan(ctx, adm, report)
+	}
+	if err := r.checkRewind(ctx, report.Offsets); err != nil {
+		return err
+	}
+	return r.checkGaps(ctx, adm, c, report, l, committed)
 }
 
 // checkRewind fails if the reset would reprocess input from before an "app rescale", which changed the application's
@@ -374,6 +406,15 @@ func (a *appReport) write(w io.Writer) error {
 			table.Row(m.Topic, m.Partition, known(m.From), m.To)
 		}
 		errs = append(errs, table.Write(w))
+	}
+	for _, store := range a.Partial {
+		line("store %s %s rebuilt from only part of its input", store, is)
+	}
+	if !a.From.IsZero() {
+		line("the input %s read from these offsets, and results are sent from %s on", is, a.From.Format(time.RFC3339Nano))
+	}
+	if !a.Complete.IsZero() {
+		line("input from before %s is missing, and windows that may need it are not sent", a.Complete.Format(time.RFC3339Nano))
 	}
 	if !a.Executed {
 		line("\nnothing was changed: leave out --dry-run to do it")

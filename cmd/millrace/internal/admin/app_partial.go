@@ -10,51 +10,85 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/kafka/admin/groups"
-	"github.com/millrace/millrace/internal/rescale"
 )
 
-// checkWindows fails if the reset would delete a window store and also skip some of that store's input. The store would
-// then be rebuilt with incomplete windows.
-func (r *reset) checkWindows(ctx context.Context, adm *kadm.Client, report *appReport, committed kadm.OffsetResponses) error {
-	if r.allowPartial || len(report.Deleted) == 0 {
+// A gap is the part of an input partition that the application will not read after the reset: all records before an
+// offset.
+type gap struct {
+	topicPartition
+	before  int64
+	deleted bool // the log no longer has the records
+}
+
+func (g gap) String() string {
+	text := fmt.Sprintf("the records of %s:%d before offset %d", g.Topic, g.Partition, g.before)
+	if g.deleted {
+		text += ", which the topic no longer has"
+	}
+	return text
+}
+
+// A partialStore is a store that the reset deletes, and whose input has a gap.
+type partialStore struct {
+	layout.Store
+	gap gap
+}
+
+func (p partialStore) String() string { return fmt.Sprintf("store %q would lack %s", p.Name, p.gap) }
+
+// rejectPartial returns the error for a reset after which partial results could overwrite complete ones.
+func rejectPartial(cause any, remedy string) error {
+	return fmt.Errorf("%v, so partial results could overwrite complete ones; nothing was changed. %s, or accept that with --allow-partial-results", cause, remedy)
+}
+
+// checkGaps checks a reset to given offsets. It fails if windows would be rebuilt from part of their input, or if any
+// store would be and the user has asked for a time. It lists the other partial stores in the report.
+func (r *reset) checkGaps(ctx context.Context, adm *kadm.Client, c kafkaio.Cluster, report *appReport, l *layout.Layout, committed kadm.OffsetResponses) error {
+	if len(report.Deleted) == 0 {
 		return nil
 	}
-	skipping, err := r.skippingInputs(ctx, adm, report.Offsets, committed)
-	if err != nil || len(skipping) == 0 {
+	gaps, err := r.gaps(ctx, adm, c, report.Offsets, committed)
+	if err != nil {
 		return err
 	}
-	l, err := rescale.ReadLayout(ctx, r.conn)
-	if err != nil {
-		return fmt.Errorf("look for windows: %w; --allow-partial-windows resets without this check", err)
-	}
-	for _, store := range l.Windows() {
-		if !slices.Contains(report.Deleted, store.Changelog) {
-			continue
+	for _, p := range partialStores(l, report.Deleted, gaps) {
+		switch isWindows := slices.ContainsFunc(l.Windows(), func(s layout.Store) bool { return s.Name == p.Name }); {
+		case r.allowPartial:
+		case !r.to.at.IsZero():
+			return rejectPartial(p, "Leave out --input-topics and --internal-topics")
+		case isWindows:
+			return rejectPartial(p, "Reprocess from a time with --to-datetime")
 		}
-		upstream := l.Upstream(store.Changelog)
-		if i := slices.IndexFunc(skipping, func(m move) bool { return slices.Contains(upstream, m.Topic) }); i >= 0 {
-			m := skipping[i]
-			return fmt.Errorf("the reset would delete the windows of store %q and skip the records of %s:%d before offset %d, "+
-				"so partial windows would overwrite complete results; nothing was changed. Reset all inputs to the earliest, "+
-				"or run the program under a new application id with other output topics, or accept that with --allow-partial-windows",
-				store.Name, m.Topic, m.Partition, m.To)
-		}
+		report.Partial = append(report.Partial, p.Name)
 	}
 	return nil
 }
 
-// skippingInputs lists the input partitions that the application would not read from their start after the reset. This
-// includes partitions whose offsets the reset leaves unchanged.
-func (r *reset) skippingInputs(ctx context.Context, adm *kadm.Client, moves []move, committed kadm.OffsetResponses) ([]move, error) {
-	next := map[topicPartition]int64{}
+// partialStores returns the stores whose changelogs are among the deleted topics, and whose input has one of the gaps.
+func partialStores(l *layout.Layout, deleted []string, gaps []gap) (partial []partialStore) {
+	for _, store := range l.Stores {
+		upstream := l.Upstream(store.Changelog)
+		i := slices.IndexFunc(gaps, func(g gap) bool { return slices.Contains(upstream, g.Topic) })
+		if i >= 0 && slices.Contains(deleted, store.Changelog) {
+			partial = append(partial, partialStore{store, gaps[i]})
+		}
+	}
+	return partial
+}
+
+// gaps lists the gaps of all inputs, including those whose offsets the reset leaves unchanged. Compaction leaves no gap.
+func (r *reset) gaps(ctx context.Context, adm *kadm.Client, c kafkaio.Cluster, moves []move, committed kadm.OffsetResponses) ([]gap, error) {
+	next, topics := map[topicPartition]int64{}, map[string]bool{}
 	committed.Each(func(o kadm.OffsetResponse) {
 		if !isInternal(r.app, o.Topic) {
-			next[topicPartition{Topic: o.Topic, Partition: o.Partition}] = o.At
+			next[topicPartition{Topic: o.Topic, Partition: o.Partition}], topics[o.Topic] = o.At, true
 		}
 	})
 	for _, m := range moves {
-		next[m.topicPartition] = m.To
+		next[m.topicPartition], topics[m.Topic] = m.To, true
 	}
 	inputs := slices.Collect(maps.Keys(next))
 	groups.Sort(inputs)
@@ -62,11 +96,19 @@ func (r *reset) skippingInputs(ctx context.Context, adm *kadm.Client, moves []mo
 	if err != nil {
 		return nil, err
 	}
-	var skipping []move
+	configs, err := c.TopicConfigs(ctx, slices.Collect(maps.Keys(topics)), []string{"cleanup.policy"})
+	if err != nil {
+		return nil, err
+	}
+	var gaps []gap
 	for _, tp := range inputs {
-		if start := groups.OffsetOf(starts, tp); start >= 0 && next[tp] > start {
-			skipping = append(skipping, move{topicPartition: tp, To: next[tp]})
+		switch start := groups.OffsetOf(starts, tp); {
+		case start < 0:
+		case next[tp] > start:
+			gaps = append(gaps, gap{tp, next[tp], false})
+		case start > 0 && configs[tp.Topic]["cleanup.policy"] != "compact":
+			gaps = append(gaps, gap{tp, start, true})
 		}
 	}
-	return skipping, nil
+	return gaps, nil
 }

@@ -57,16 +57,16 @@ func TestAResetThatWouldRebuildWindowsInPartIsRejected(t *testing.T) {
 	before := state()
 	const only = "--internal-topics rides-"
 	for flags, cause := range map[string]string{
-		"--to-datetime 1970-01-01T00:00:01Z":             "before offset 1",
-		"--to-datetime 1970-01-01T00:00:01Z --force":     "before offset 1",
-		"--by-duration 1h":                               "before offset 3",
-		"--to-latest --dry-run":                          "before offset 3",
-		"--shift -1 " + only + "hourly-changelog":        `"hourly" and skip the records of trips:0 before offset 2`,
-		"--to-offset 1 " + only + "shifts-changelog":     `"shifts" and skip the records of pings:0 before offset 1`,
-		"--to-earliest --input-topics trips,pings,fares": `"tens" and skip the records of taps:0 before offset 3`,
+		"--to-datetime 1970-01-01T00:00:01Z --input-topics trips,pings,taps": "would lack the records of",
+		"--by-duration 1h " + only + "tariffs-changelog":                     `"tariffs" would lack the records of fares:0 before offset 3`,
+		"--to-offset 1 --force":                                              "before offset 1",
+		"--to-latest --dry-run":                                              "before offset 3",
+		"--shift -1 " + only + "hourly-changelog":                            `"hourly" would lack the records of trips:0 before offset 2`,
+		"--to-offset 1 " + only + "shifts-changelog":                         `"shifts" would lack the records of pings:0 before offset 1`,
+		"--to-earliest --input-topics trips,pings,fares":                     `"tens" would lack the records of taps:0 before offset 3`,
 	} {
 		_, err := run(t, f, "app reset rides "+flags)
-		if err == nil || !strings.Contains(err.Error(), cause) || !strings.Contains(err.Error(), "--allow-partial-windows") {
+		if err == nil || !strings.Contains(err.Error(), cause) || !strings.Contains(err.Error(), "--allow-partial-results") {
 			t.Fatalf("app reset rides %s: %v; want an error with %s, and the flag that overrides it", flags, err, cause)
 		}
 	}
@@ -81,7 +81,7 @@ func TestAResetThatWouldRebuildWindowsInPartIsRejected(t *testing.T) {
 	} {
 		must(t, f, "app reset rides --dry-run "+flags)
 	}
-	if r := decode[resetReport](t, f, "app reset rides --to-offset 1 --allow-partial-windows"); !r.Executed || r.Offsets[0].To != 1 {
+	if r := decode[resetReport](t, f, "app reset rides --to-offset 1 --allow-partial-results"); !r.Executed || r.Offsets[0].To != 1 {
 		t.Errorf("with the flag: %+v", r)
 	}
 }

@@ -196,8 +196,8 @@ func TestWhereAnApplicationIsResetTo(t *testing.T) {
 	}{
 		{"", "orders 0"},
 		{"--to-latest", "orders 6"},
-		{"--to-datetime 1970-01-01T00:00:02Z", "orders 2"},
-		{"--by-duration 1h", "orders 6"},
+		{"--to-datetime 1970-01-01T00:00:02Z", "orders 0"},
+		{"--by-duration 1h", "orders 0"},
 		{"--shift -1", "orders 3"},
 		{"--to-offset 5", "orders 5"},
 		{"--to-offset 99", "orders 6"},

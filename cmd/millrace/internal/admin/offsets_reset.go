@@ -21,6 +21,8 @@ type move struct {
 	topicPartition
 	From int64 `json:"from"` // -1: nothing is committed
 	To   int64 `json:"to"`
+
+	metadata string // committed with To
 }
 
 // A resetReport is the output of "offsets reset --json".
@@ -126,7 +128,7 @@ func requireNoMembers(ctx context.Context, cl *kgo.Client, group string) error {
 func commit(ctx context.Context, adm *kadm.Client, group string, moves []move) error {
 	var offsets kadm.Offsets
 	for _, m := range moves {
-		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To, LeaderEpoch: -1})
+		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To, LeaderEpoch: -1, Metadata: m.metadata})
 	}
 	resps, err := adm.CommitOffsets(ctx, group, offsets)
 	if err != nil {

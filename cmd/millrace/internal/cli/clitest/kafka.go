@@ -21,12 +21,17 @@ func Both(t *testing.T, test func(t *testing.T, f *cli.Flags)) {
 	t.Run("on this broker", func(t *testing.T) { test(t, Broker(t)) })
 	t.Run("on Apache Kafka", func(t *testing.T) {
 		testkit.OnlyLong(t)
-		k := kafkatest.Shared(t)
-		t.Setenv("MILLRACE_BROKERS", k.Addr)
-		f := &cli.Flags{Brokers: k.Addr, Timeout: time.Minute}
-		empty(t, f)
-		test(t, f)
+		test(t, Kafka(t, kafkatest.Shared(t).Addr))
 	})
+}
+
+// Kafka returns flags that connect to an Apache Kafka, whose topics and idle groups it deletes first.
+func Kafka(t *testing.T, addr string) *cli.Flags {
+	t.Helper()
+	t.Setenv("MILLRACE_BROKERS", addr)
+	f := &cli.Flags{Brokers: addr, Timeout: time.Minute}
+	empty(t, f)
+	return f
 }
 
 // empty deletes the topics and groups that other tests have left. It first waits until groups can be served, because
