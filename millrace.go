@@ -47,8 +47,8 @@ type Config struct {
 	// Metrics is the host:port that serves Prometheus metrics at /metrics, and the probes /healthz and /readyz. /readyz
 	// returns 503 until all tasks run. An address without a host means the loopback interface. Default: none.
 	Metrics string
-	// Control enables POST /pause and POST /resume at the Metrics address, and the replay of dead letters at the HTTP
-	// address. Anyone who can reach these addresses can use them. Default: disabled.
+	// Control enables POST /pause and POST /resume at the Metrics address, and imports and the replay of dead
+	// letters at the HTTP address. Anyone who can reach these addresses can use them. Default: disabled.
 	Control bool
 	// HTTP is the host:port that serves the console, the JSON API, queries from the other instances, and the metrics
 	// and probes. An address without a host means the loopback interface. Engine.Queries sets the token, the TLS client

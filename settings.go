@@ -44,7 +44,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.StringVar(&s.Listen, "listen", cmp.Or(s.Listen, "127.0.0.1:9092"), "`host:port` on which the bundled broker listens")
 	f.StringVar(&s.Metrics, "metrics", s.Metrics, "`host:port` that serves /metrics, /healthz and /readyz (default none)")
 
-	f.BoolVar(&s.Control, "control", s.Control, "enable POST /pause and /resume at the --metrics address, and the replay of dead letters at the --http address")
+	f.BoolVar(&s.Control, "control", s.Control, "enable POST /pause and /resume at the --metrics address, and imports and the replay of dead letters at the --http address")
 
 	s.httpOrFree = s.httpOrFree || s.HTTP == ""
 	f.Var(&httpFlag{&s.HTTP, &s.httpOrFree}, "http", "`host:port` of the console, the JSON API and queries; empty for none (default "+defaultHTTP+", or a free port)")
@@ -74,6 +74,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.Var((*span)(&e.SourceIdleness), "source-idleness", "`time` without new records after which the wall clock advances event time and closes windows (default never)")
 	f.Var((*span)(&e.MaxAhead), "max-ahead", "reject records whose timestamp is more than this `time` ahead of the wall clock (default no limit)")
 	f.BoolVar(&e.SkipDeletedInput, "skip-deleted-input", e.SkipDeletedInput, "continue if input was deleted before it was read; the results then lack those records")
+	f.BoolVar(&e.Paused, "paused", e.Paused, "start without processing records, for example to import rows first")
 	f.BoolVar(&e.WriteExpiredResults, "write-expired-results", e.WriteExpiredResults, "write results that are older than their topic's retention, although the cluster may delete them at once")
 	f.Var((*span)(&e.SessionTimeout), "session-timeout", "`time` after which the tasks of an unresponsive instance are reassigned (default 45s)")
 	f.StringVar(&e.InstanceID, "instance-id", e.InstanceID, "static group member `id` of this instance (default one kept in the data directory)")

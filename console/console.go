@@ -43,7 +43,8 @@ type Console struct {
 // An Option configures a Console.
 type Option func(*Console)
 
-// Control allows the console's clients to replay dead letters. Set it on every instance of the application.
+// Control allows the console's clients to replay dead letters and to import rows. Set it on every instance of the
+// application.
 func Control() Option { return func(c *Console) { c.control = true } }
 
 // New returns the console of a running application.
@@ -171,6 +172,8 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, monit
 	mux.HandleFunc("GET /api/stores/{store}/row", stores.Get)
 	mux.HandleFunc("GET /api/stores/{store}/rows", stores.Rows)
 	mux.HandleFunc("GET /api/stores/{store}/watch", stores.Watch)
+	mux.HandleFunc("GET /api/stores/{store}/export", stores.Export)
+	mux.Handle("POST /api/stores/{store}/import", stores.Import(c.control))
 }
 
 // UseRegistry makes the console decode records with the schemas of the given registry. Default: the registry of the

@@ -112,6 +112,10 @@ type Config struct {
 	// Apache Kafka may delete them at once. The bundled broker keeps them and does not need this setting. Default: the
 	// application fails with [ErrExpiredResult].
 	WriteExpiredResults bool
+
+	// Paused starts the instance as if [App.Pause] had been called, for example to import rows before any record is
+	// processed. Default: false.
+	Paused bool
 	// EmitInterval is the minimum wall-clock time between two checks for results that stream time has made due: closed
 	// windows, and unmatched records of left and outer joins. It does not delay operators that follow the watermark of
 	// their sources. Kafka Streams uses 1 s. Default: 0, which checks after every record, so that the output and its

@@ -40,7 +40,7 @@ func (c Config) engine() engine.Config {
 		Policies: plan.PoliciesOf(&c.OnDecodeError, &c.OnProcessError, &c.OnProduceError),
 		Trace:    c.Trace, Interceptors: slices.Clone(c.Interceptors),
 		OnFailure: engine.OnFailure(c.OnFailure), OnStoreChange: engine.OnStoreChange(c.OnStoreChange),
-		SkipDeletedInput: c.SkipDeletedInput, WriteExpiredResults: c.WriteExpiredResults,
+		SkipDeletedInput: c.SkipDeletedInput, WriteExpiredResults: c.WriteExpiredResults, Paused: c.Paused,
 		Standbys: c.Standbys, Rack: c.Rack, Warmups: c.Warmups, AcceptableLag: c.AcceptableLag,
 		Log: c.Logger, TakeOverWithout: slices.Clone(c.TakeOverWithout),
 	}

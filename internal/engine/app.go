@@ -142,6 +142,9 @@ func newApp(p *plan.Plan, cfg Config) *App {
 	}
 	e := &a.env
 	mem.env = e
+	if cfg.Paused {
+		a.Pause()
+	}
 	a.tasks = taskTable{
 		app: a, byID: map[assign.TaskID]*assignedTask{}, owners: map[kafkaio.Partition]*assignedTask{},
 		dormant: map[assign.TaskID]int64{}, ended: map[assign.TaskID]chan struct{}{},

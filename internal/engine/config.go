@@ -99,6 +99,8 @@ type Config struct {
 	// WriteExpiredResults writes results that are older than their topic's retention, instead of failing with
 	// task.ErrExpiredResult.
 	WriteExpiredResults bool
+	// Paused starts the App paused: see [App.Pause].
+	Paused bool
 
 	// EmitInterval is the minimum time between two checks of an operator for results that are due by stream time, such
 	// as closed windows and join results. Default: at each record.

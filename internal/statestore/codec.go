@@ -101,6 +101,12 @@ func (s *core) Texts() (keys, values serdecore.Text) {
 	return s.keys.serde.Text(), s.values.serde.Text()
 }
 
+// SameValue implements [Readable].
+func (s *core) SameValue(a, b []byte) bool {
+	x, y := s.values.New(), s.values.New()
+	return s.values.decode(x, a) == nil && s.values.decode(y, b) == nil && reflect.DeepEqual(x, y)
+}
+
 // CheckRow checks that the store can use a row that another program has encoded. Key and value must decode, and the key
 // must encode to the same bytes again. Pass the key without its window or session. CheckRow is safe for concurrent use.
 func (s *core) CheckRow(key, value []byte) error {

@@ -38,6 +38,8 @@ type Readable interface {
 	Places(s Span) func(record []byte) (place []byte, ok bool, err error)
 	// Texts returns the JSON conversions of keys and values, for callers that do not know their types.
 	Texts() (keys, values serdecore.Text)
+	// SameValue reports whether two encodings decode to equal values.
+	SameValue(a, b []byte) bool
 	// Split splits a place into the encoded key and the times of its window or session, which are 0 if it has none.
 	Split(place []byte) (key []byte, start, end int64, err error)
 }

@@ -7,9 +7,7 @@ import (
 	"context"
 	"encoding/json/v2"
 	"errors"
-	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/console/internal/cluster"
@@ -104,32 +102,15 @@ func replayProblem(err error) reply.Problem {
 
 // forward sends a replay request to the instance that owns a task. It returns the problem in the response, if any.
 func forward(ctx context.Context, app *processor.App, id processor.TaskID, at cluster.Place) (*reply.Problem, error) {
-	hosts := app.Hosts()
-	i := slices.IndexFunc(hosts, func(h processor.Host) bool { return h.QueryAddress != "" && slices.Contains(h.Tasks, id) })
-	if i < 0 {
-		return nil, &engine.ElsewhereError{Task: id}
-	}
 	text, err := json.Marshal(at)
 	if err != nil {
 		return nil, err
 	}
-	client := instance.Of(app).Peers
-	req, err := request(ctx, client, http.MethodPost, hosts[i].QueryAddress+ReplayPath, bytes.NewReader(text))
-	if err != nil {
+	body, err := askOwner(ctx, app, id, http.MethodPost, ReplayPath, bytes.NewReader(text))
+	if e, ok := errors.AsType[*ownerError](err); ok {
+		return &e.Problem, nil
+	} else if err != nil {
 		return nil, err
 	}
-	req.Header.Set(forwardedHeader, "1")
-	resp, err := client.HTTP.Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("contact the instance that owns task %s: %w", id, err)
-	}
-	if resp.StatusCode == http.StatusOK {
-		return nil, resp.Body.Close()
-	}
-	var why reply.Problem
-	err = json.UnmarshalRead(resp.Body, &why)
-	if err = errors.Join(err, resp.Body.Close()); err != nil {
-		return nil, fmt.Errorf("the instance that owns task %s responded with %s", id, resp.Status)
-	}
-	return &why, nil
+	return nil, body.Close()
 }

@@ -19,6 +19,8 @@ type Problem struct {
 	Detail string `json:"detail,omitzero"`
 	// Retryable says that the same request may succeed a little later.
 	Retryable bool `json:"retryable,omitzero"`
+	// Line is the invalid line of the request's body, from 1.
+	Line int `json:"line,omitzero"`
 }
 
 // NewProblem converts an error to a Problem.

@@ -14,7 +14,7 @@ import (
 
 const (
 	opEmitEvery = "emit-every"
-	opLate      = "late"
+	opLate      = plan.LateRecords
 )
 
 // EmitEvery implements ktable.KTable.EmitEvery.

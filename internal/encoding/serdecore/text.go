@@ -30,6 +30,7 @@ type Text struct {
 	FromText func(text string) ([]byte, error)
 
 	serde    *Untyped
+	plain    bool // FromText takes a string without quotes
 	encoding storeformat.Encoding
 }
 
@@ -41,6 +42,34 @@ func (t Text) Encoding() storeformat.Encoding { return t.encoding }
 
 // Valid reports whether t is not the zero Text.
 func (t Text) Valid() bool { return t.ToJSON != nil }
+
+// FromJSON encodes a value in the format of ToJSON. It returns nil for null.
+func (t Text) FromJSON(value jsontext.Value) ([]byte, error) {
+	if value.Kind() == 'n' {
+		return nil, nil
+	}
+	text := string(value)
+	if value.Kind() == '{' {
+		if b, ok := fromBytesJSON(text); ok {
+			return b, nil
+		}
+	}
+	if t.plain && json.Unmarshal(value, &text) != nil {
+		return nil, fmt.Errorf("%.100s is not a string", value)
+	}
+	return t.FromText(text)
+}
+
+// ToExactJSON is like ToJSON, but returns {"$bytes": "..."} unless FromJSON restores the value. The function same
+// decides whether two different encodings have the same value.
+func (t Text) ToExactJSON(src []byte, same func(a, b []byte) bool) jsontext.Value {
+	if value, err := t.ToJSON(src); err == nil {
+		if back, err := t.FromJSON(value); err == nil && back != nil && (bytes.Equal(src, back) || same(src, back)) {
+			return value
+		}
+	}
+	return bytesJSON(src)
+}
 
 // Text returns the functions that convert the encoded values of u to JSON and back.
 func (u Untyped) Text() Text {
@@ -98,6 +127,7 @@ var decimals = json.WithMarshalers(json.MarshalToFunc(func(e *jsontext.Encoder, 
 // plainText is the Text of strings and bytes.
 func (s texter) plainText() Text {
 	return Text{
+		plain: true,
 		ToJSON: func(src []byte) (jsontext.Value, error) {
 			v, null, err := s.decodeText(src)
 			if null || err != nil {

@@ -19,6 +19,8 @@ type Sealed struct {
 	Metadata map[string]string // by topic
 	// Unfinished reports that records before Next may have further results.
 	Unfinished bool
+
+	imports []*Import
 	// Tally counts the records of the commit, in a run to an end.
 	Tally Tally
 }
@@ -61,6 +63,10 @@ func (t *Task) Seal() (*Sealed, error) {
 	if t.end.run != nil {
 		sealed.Tally = t.takeTally()
 	}
+	var err error
+	if sealed.imports, err = t.putImports(); err != nil {
+		return nil, err
+	}
 	for _, s := range t.stores {
 		l, err := s.Seal()
 		if err != nil {
@@ -80,6 +86,9 @@ func (t *Task) Commit(sealed *Sealed, header func(s statestore.Core) statestore.
 		if err := l.Store.Commit(l.Layer, header(l.Store)); err != nil {
 			return fmt.Errorf("task %s: commit store %q: %w", t.id, l.Store.Name(), err)
 		}
+	}
+	for _, im := range sealed.imports {
+		close(im.Committed)
 	}
 	return nil
 }

@@ -52,6 +52,7 @@ type Task struct {
 	planner chunkPlanner
 	queues  *orderingQueues // nil: the task has no concurrent operator
 	hooks   []hook          // run at each commit
+	imports []*Import       // put at the next commit
 	sealing bool            // between BeginSeal and Seal
 
 	// Results and failures.

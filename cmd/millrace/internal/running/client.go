@@ -26,7 +26,7 @@ import (
 // Commands returns the subcommands of "millrace app" that query a running application.
 func Commands(f *cli.Flags) []*cobra.Command {
 	c := New(f)
-	all := []*cobra.Command{newStatus(c), newTopology(c), newStores(c), newQuery(c), newTrace(c), newSnapshot(c)}
+	all := []*cobra.Command{newStatus(c), newTopology(c), newStores(c), newQuery(c), newExport(c), newImport(c), newTrace(c), newSnapshot(c)}
 	for _, cmd := range all {
 		c.Add(cmd)
 	}
@@ -126,11 +126,11 @@ func (c *Client) request(ctx context.Context, client *http.Client, at, path stri
 }
 
 func (c *Client) send(ctx context.Context, client *http.Client, at, path string) (*http.Response, error) {
-	return c.sendAs(ctx, client, http.MethodGet, at, path)
+	return c.sendAs(ctx, client, http.MethodGet, at, path, nil)
 }
 
-func (c *Client) sendAs(ctx context.Context, client *http.Client, method, at, path string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, at+path, nil)
+func (c *Client) sendAs(ctx context.Context, client *http.Client, method, at, path string, body io.Reader) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, at+path, body)
 	if err != nil {
 		return nil, cli.Usagef("--http %s: %v", c.addr, err)
 	}
@@ -171,6 +171,7 @@ type problem struct {
 	Type      string `json:"type"`
 	Detail    string `json:"detail"`
 	Retryable bool   `json:"retryable"`
+	Line      int    `json:"line"`
 }
 
 func (p *problem) Error() string { return p.Detail }

@@ -152,7 +152,7 @@ func (c *cut) steadyInstances(ctx context.Context) (addresses []string, _ error)
 
 // hold makes an instance stand still, and reports that to holds. It returns why the instance has gone on.
 func (c *cut) hold(ctx context.Context, at string, holds chan<- engine.Held) error {
-	body, err := bodyOf(c.c.sendAs(ctx, c.client, http.MethodPost, at, holdPath+"?for="+c.maxPause.String()))
+	body, err := bodyOf(c.c.sendAs(ctx, c.client, http.MethodPost, at, holdPath+"?for="+c.maxPause.String(), nil))
 	if p, ok := errors.AsType[*problem](err); ok && p.Type == "urn:millrace:only-get" {
 		return fmt.Errorf("the instance at %s %w", at, savepoint.ErrOlderRelease)
 	} else if ok && !p.Retryable {

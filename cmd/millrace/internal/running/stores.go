@@ -64,6 +64,19 @@ func (c *Client) stores(ctx context.Context) ([]store, error) {
 	return all, err
 }
 
+// storeNames completes the name of a store.
+func (c *Client) storeNames(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	all, err := c.stores(cmd.Context())
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	var names []string
+	for _, s := range all {
+		names = append(names, s.Name)
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
 // A lookup holds the flags of "app query".
 type lookup struct {
 	index, from, to, prefix, since, until string
@@ -92,17 +105,7 @@ Write keys as text, and struct keys as JSON.`,
 			}
 			return c.query(cmd.Context(), "/api/stores/"+url.PathEscape(args[0]), values, q.watch, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
-		ValidArgsFunction: cli.First(func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
-			all, err := c.stores(cmd.Context())
-			if err != nil {
-				return nil, cobra.ShellCompDirectiveError
-			}
-			var names []string
-			for _, s := range all {
-				names = append(names, s.Name)
-			}
-			return names, cobra.ShellCompDirectiveNoFileComp
-		}),
+		ValidArgsFunction: cli.First(c.storeNames),
 	}
 	p := cmd.Flags()
 	p.StringVar(&q.index, "index", "", "select and order rows by the secondary index with this `name`; KEY, --from, --to and --prefix are then its values")
