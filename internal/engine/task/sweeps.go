@@ -3,6 +3,7 @@
 package task
 
 import (
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine/order"
@@ -68,7 +69,11 @@ func (e env) AfterTurns(n *plan.Node, run func([]byte) (bool, error)) {
 }
 
 func (sw *sweeper) add(reader *plan.Node, run func(*order.Key) (bool, error)) {
-	sw.all = append(sw.all, &sweep{node: reader, stage: sw.merge.stageOf(sw.sub.StageAt(reader)), run: run, highest: sw.order.cause.key})
+	highest := sw.order.cause.key
+	if highest != order.MinKey { // include all results of the last record before the start
+		highest.Path = math.MaxUint64
+	}
+	sw.all = append(sw.all, &sweep{node: reader, stage: sw.merge.stageOf(sw.sub.StageAt(reader)), run: run, highest: highest})
 }
 
 func (s *sweep) hasRows() bool { return s.pending || s.highest != order.MinKey }

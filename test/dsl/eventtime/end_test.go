@@ -45,8 +45,8 @@ func (s *site) runTo(goal ending.Goal, instances int, topology func() *processor
 }
 
 func TestARunThatStopsIsKilledAndFinishesGivesTheResultsOfTheDriver(t *testing.T) {
-	const earlierRows, expiringRows, retimedWindows = 111, 498, 513 // rare scenarios
-	for _, seed := range append(testkit.Seeds(t, 60), earlierRows, expiringRows, retimedWindows) {
+	const earlierRows, expiringRows, retimedWindows, sweptAfterAKill = 111, 498, 513, 2588 // rare scenarios
+	for _, seed := range append(testkit.Seeds(t, 60), earlierRows, expiringRows, retimedWindows, sweptAfterAKill) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s, random := newScenario(seed, false, 4*grace), rand.New(rand.NewPCG(seed, 2))
 			d := s.loaded(t)
