@@ -25,7 +25,12 @@ import (
 // directory, without Foreach, TryForeach, Peek, connectors and wall-clock timers. See docs/guide/trial.md.
 //
 // t must not have been started. Differences are not an error. With [trial.ErrNothingCompared], the report is valid too.
-func Trial(ctx context.Context, t *processor.Topology, cfg Config, options trial.Options) (_ trial.Report, err error) {
+func Trial(ctx context.Context, t *processor.Topology, cfg Config, options trial.Options) (trial.Report, error) {
+	return watchTrial(ctx, t, cfg, options, func(context.Context, *processor.App) {})
+}
+
+// watchTrial is Trial with a function that shows the progress of each run.
+func watchTrial(ctx context.Context, t *processor.Topology, cfg Config, options trial.Options, watch func(context.Context, *processor.App)) (_ trial.Report, err error) {
 	if err := t.Check(); err != nil {
 		return trial.Report{}, err
 	}
@@ -58,7 +63,7 @@ func Trial(ctx context.Context, t *processor.Topology, cfg Config, options trial
 		return trial.Report{}, err
 	}
 	defer client.Close()
-	return trialrun.Run(ctx, t, trialrun.Config{Options: options, Deployed: deployed, Private: client, Engine: engine, Log: log})
+	return trialrun.Run(ctx, t, trialrun.Config{Options: options, Deployed: deployed, Private: client, Engine: engine, Log: log, Watch: watch})
 }
 
 // trialEngine returns the settings that affect results or resources. The others concern the deployed cluster, other

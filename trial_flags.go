@@ -12,7 +12,9 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/millrace/millrace/internal/app/statusline"
 	"github.com/millrace/millrace/internal/app/timeflag"
+	"github.com/millrace/millrace/internal/engine/instance"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/trial"
 )
@@ -75,8 +77,11 @@ func (s *settings) runTrial(ctx context.Context, t *processor.Topology) error {
 
 // trialWithRows runs a trial that writes the file of --trial-rows.
 func (s *settings) trialWithRows(ctx context.Context, t *processor.Topology, options trial.Options) (trial.Report, error) {
+	watch := func(ctx context.Context, app *processor.App) {
+		showProgress(ctx, instance.Of(app).Engine, statusline.New(os.Stderr))
+	}
 	if s.trial.rows == "" {
-		return Trial(ctx, t, s.Config, options)
+		return watchTrial(ctx, t, s.Config, options, watch)
 	}
 	file, err := os.Create(s.trial.rows)
 	if err != nil {
@@ -85,7 +90,7 @@ func (s *settings) trialWithRows(ctx context.Context, t *processor.Topology, opt
 	buffered := bufio.NewWriter(file)
 	lines := jsontext.NewEncoder(buffered)
 	options.OnDifference = func(d trial.Difference) error { return json.MarshalEncode(lines, d) }
-	report, err := Trial(ctx, t, s.Config, options)
+	report, err := watchTrial(ctx, t, s.Config, options, watch)
 	if closing := errors.Join(buffered.Flush(), file.Close()); closing != nil {
 		return trial.Report{}, fmt.Errorf("--trial-rows: %w", closing)
 	}

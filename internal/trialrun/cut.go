@@ -102,7 +102,7 @@ func (r *run) takeCut(ctx context.Context) (err error) {
 		return fmt.Errorf("no application %q is deployed on these brokers: its group has no offsets", r.plan.App)
 	}
 	ends, err := r.Deployed.Settled(ctx, c.partitions(slices.Compact(slices.Sorted(slices.Values(written)))...), func([]kafkaio.Partition) {
-		r.Log.Debug("waiting for open transactions")
+		r.Log.Info("waiting for the deployed version's open transactions")
 	})
 	if err != nil {
 		return err

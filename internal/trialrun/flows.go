@@ -53,6 +53,10 @@ func writesStore(n *plan.Node, st *plan.Store) bool {
 
 func isCall(n *plan.Node) bool { return n.Calls != nil && !n.Calls.Batched }
 
+func retriesLater(n *plan.Node) bool {
+	return !n.Muted() && slices.ContainsFunc(n.Stores, func(st *plan.Store) bool { return st.Rows.Format == plan.RetryRows })
+}
+
 func (f flows) where(match func(*plan.Node) bool) []*plan.Node {
 	return slices.DeleteFunc(slices.Clone(f.nodes), func(n *plan.Node) bool { return !match(n) })
 }

@@ -20,6 +20,15 @@ func (r *run) note(format string, args ...any) {
 	}
 }
 
+// noteStarts notes the sources that may have skipped history. It must be called before the trial resets their options.
+func (r *run) noteStarts() {
+	for _, n := range r.flows.nodes {
+		if n.Reset != (plan.Reset{}) {
+			r.note("the source at %s replays from its oldest record, although the deployed version may have begun later", n.Place())
+		}
+	}
+}
+
 // noteLimits notes what does not replay.
 func (r *run) noteLimits() {
 	for _, in := range r.inputs {
@@ -43,6 +52,9 @@ func (r *run) noteLimits() {
 			r.note("ToChosen at %s: only the topics that the new version writes are compared", n.Place())
 		case isCall(n) && r.Calls:
 			r.note("MapValuesAsync at %s is called again, and gets today's responses", n.Place())
+		}
+		if retriesLater(n) {
+			r.note("the delayed retries at %s follow the wall clock, so their results may be missing", n.Place())
 		}
 	}
 	if r.Engine.Guarantee == processor.AtLeastOnce {

@@ -3,6 +3,7 @@
 package trialrun
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -26,6 +27,8 @@ type result struct {
 	join *rowdiff.Join
 	// untimed is true if the deployed topic replaces the timestamps of its records.
 	untimed bool
+	// otherTime is true if the timestamps are not event times: if untimed is set, or if dead letters keep their input's.
+	otherTime bool
 	// deletedUntil has the latest timestamp of a deleted record, for each deployed partition that has lost any.
 	deletedUntil map[int32]int64
 	tried        map[int32]int64 // the next offset to read, for each private partition
@@ -71,10 +74,15 @@ func (r *run) topicResult(topic string, sinks []*plan.Node) *result {
 	if r.cut.compacts(topic) {
 		res.mode = rowdiff.Last
 	}
-	defaults := r.policies()
-	return r.writtenBy(res, slices.Concat(sinks, r.flows.where(func(n *plan.Node) bool {
-		return slices.Contains(plan.DeadLetters([]*plan.Node{n}, defaults), topic)
-	})))
+	failing := r.flows.where(func(n *plan.Node) bool { return r.sendsDeadLetters(n, topic) })
+	res.otherTime = res.untimed || slices.ContainsFunc(r.flows.causesOf(failing), func(n *plan.Node) bool { return n.Extracts })
+	return r.writtenBy(res, slices.Concat(sinks, failing))
+}
+
+func (r *run) sendsDeadLetters(n *plan.Node, topic string) bool {
+	stage := [...]plan.Stage{plan.Source: plan.Decoding, plan.Operator: plan.Processing, plan.Sink: plan.Producing}[n.Kind]
+	policy := cmp.Or(n.Policy, new(r.policies()[stage]))
+	return policy.Action == plan.DeadLetter && policy.Topic == topic
 }
 
 // storeResult returns nil for the private stores of operators, whose rows depend on timing or on offsets.
@@ -107,7 +115,7 @@ func (r *run) writtenBy(res *result, writers []*plan.Node) *result {
 		case !n.Muted():
 		case isCall(n):
 			res.Skipped = fmt.Sprintf("it depends on MapValuesAsync at %s, which only --trial-calls lets the trial call", n.Place())
-		case len(n.Children) == 0 && n.Op == "foreach":
+		case n.Op == "foreach":
 			res.Skipped = fmt.Sprintf("it gets the failures of the muted operator at %s", n.Place())
 		}
 	}
@@ -134,8 +142,8 @@ func (r *run) rules(res *result) rowdiff.Rules {
 			}
 		}
 	}
-	if res.untimed && (rules.From != always || rules.Until != never) {
-		res.Skipped = "the topic has LogAppendTime, so its records can't be matched to a range of event time"
+	if res.otherTime && (rules.From != always || rules.Until != never) {
+		res.Skipped = "its timestamps are not event times, so they do not show which records are in the range of the trial"
 	}
 	return rules
 }

@@ -46,6 +46,8 @@ type Config struct {
 	// Engine configures the runs on the private cluster. Its Stores also hold the rows to compare.
 	Engine processor.Config
 	Log    *slog.Logger
+	// Watch shows the progress of a run until its context ends.
+	Watch func(context.Context, *processor.App)
 }
 
 // A run is one trial.
@@ -73,6 +75,7 @@ func Run(ctx context.Context, t *processor.Topology, cfg Config) (_ trial.Report
 		return trial.Report{}, err
 	}
 	r.flows = newFlows(graph.Nodes)
+	r.noteStarts()
 	end, err := graph.BeginTrial(&plan.Trial{Calls: cfg.Calls, OriginalOffset: r.offsets.original, WallTimer: r.noteWallTimer})
 	if err != nil {
 		return trial.Report{}, err
@@ -156,7 +159,8 @@ func (r *run) replay(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.finished || !slices.ContainsFunc(r.results, (*result).waitsForTime) {
+	// To finish, the new version would wait for all its delayed retries.
+	if c.finished || !slices.ContainsFunc(r.results, (*result).waitsForTime) || slices.ContainsFunc(r.flows.nodes, retriesLater) {
 		return nil
 	}
 	return r.runTo(ctx, processor.End{Finish: true}, rowdiff.Finishing)
@@ -170,7 +174,12 @@ func (r *run) runTo(ctx context.Context, end processor.End, origin rowdiff.Origi
 	if err != nil {
 		return err
 	}
+	running, stop := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { r.Watch(running, app) })
 	_, err = app.AwaitEnd(ctx)
+	stop()
+	watching.Wait()
 	if closing := app.Close(ctx); err == nil {
 		err = closing
 	}
