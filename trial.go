@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
+	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/trialrun"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/trial"
@@ -57,13 +58,11 @@ func watchTrial(ctx context.Context, t *processor.Topology, cfg Config, options 
 	defer func() { err = errors.Join(err, private.Close()) }()
 	engine := trialEngine(cfg.Engine)
 	engine.Brokers, engine.Dial, engine.Stores, engine.Logger = private.Bootstrap(), private.Dial, Stores(dir.path), quiet
-	defer func() { err = errors.Join(err, engine.Stores.Close()) }()
-	client, err := connectTrial(t.ApplicationID(), engine)
-	if err != nil {
-		return trial.Report{}, err
-	}
-	defer client.Close()
-	return trialrun.Run(ctx, t, trialrun.Config{Options: options, Deployed: deployed, Private: client, Engine: engine, Log: log, Watch: watch})
+	rows := statestore.BackendOf(Stores(filepath.Join(dir.path, "rows")))
+	defer func() { err = errors.Join(err, engine.Stores.Close(), rows.Close()) }()
+	return trialrun.Run(ctx, t, trialrun.Config{
+		Options: options, Deployed: deployed, Private: trialLink(t.ApplicationID(), engine), Engine: engine, Rows: rows, Log: log, Watch: watch,
+	})
 }
 
 // trialEngine returns the settings that affect results or resources. The others concern the deployed cluster, other
@@ -71,7 +70,7 @@ func watchTrial(ctx context.Context, t *processor.Topology, cfg Config, options 
 func trialEngine(c processor.Config) processor.Config {
 	return processor.Config{
 		Guarantee: c.Guarantee, Workers: c.Workers, OpenBytes: c.OpenBytes, MemoryLimit: c.MemoryLimit, MaxRecordBytes: c.MaxRecordBytes,
-		MaxAhead: c.MaxAhead, Interceptors: c.Interceptors,
+		MaxAhead: c.MaxAhead, OnStoreChange: c.OnStoreChange, Interceptors: c.Interceptors,
 		OnDecodeError: c.OnDecodeError, OnProcessError: c.OnProcessError, OnProduceError: c.OnProduceError,
 	}
 }
@@ -93,11 +92,11 @@ func openTrialBroker(ctx context.Context, dir string, createsTopics bool, log *s
 	return b, nil
 }
 
-func connectTrial(app string, c processor.Config) (*kafkaio.Kafka, error) {
-	return kafkaio.Open(kafkaio.Config{
+func trialLink(app string, c processor.Config) kafkaio.Config {
+	return kafkaio.Config{
 		Brokers: c.Brokers, Group: app, ClientID: cmp.Or(c.ClientID, app) + "-trial", TLS: c.TLS, SASL: clientconfig.SASL(c.SASL),
 		Dialer: c.Dial, Extra: c.Client, Log: c.Logger, NoAutoCreate: true, ReadMemory: 8 << 20, MaxInFlight: 8 << 20,
-	})
+	}
 }
 
 // warnings passes on only warnings and errors, unless the log is at the level of debugging.

@@ -41,7 +41,7 @@ func connectDeployed(ctx context.Context, app string, cfg Config, scratch string
 	default:
 		return nil, nil, errors.New("a trial needs the deployed application's Brokers, or its Listen address, or its Data if it is stopped")
 	}
-	deployed, err := connectTrial(app, engine)
+	deployed, err := kafkaio.Open(trialLink(app, engine))
 	if err != nil {
 		return nil, nil, errors.Join(err, closeBroker())
 	}
@@ -53,7 +53,10 @@ func connectDeployed(ctx context.Context, app string, cfg Config, scratch string
 	defer cancel()
 	if _, err := deployed.ID(brief); err != nil {
 		leave()
-		return nil, nil, fmt.Errorf("reach the deployed application's brokers at %s (pass its --brokers, or its --listen and --data): %w", strings.Join(engine.Brokers, ","), err)
+		if brief.Err() != nil && ctx.Err() == nil {
+			err = fmt.Errorf("no broker responds at %s: pass the deployed application's --brokers, or its --listen and --data", strings.Join(engine.Brokers, ","))
+		}
+		return nil, nil, err
 	}
 	return deployed, leave, nil
 }

@@ -23,12 +23,13 @@ import (
 type trialFlags struct {
 	on, calls, json bool
 	from            timeflag.Value
-	rows            string
+	rows, savepoint string
 }
 
 func (t *trialFlags) define(f *flag.FlagSet) {
 	f.BoolVar(&t.on, "trial", false, "replay the deployed application's input in private, report the rows that differ, and exit; with status 3 if there are any")
 	f.Var(&t.from, "trial-from", "like --trial, but compare only the rows from this event `time` on; see also --until")
+	f.StringVar(&t.savepoint, "trial-savepoint", "", "like --trial, but start with the state of the savepoint in this `directory`")
 	f.BoolVar(&t.calls, "trial-calls", false, "like --trial, but let MapValuesAsync call its function")
 	f.BoolVar(&t.json, "trial-json", false, "like --trial, but print the report as JSON")
 	f.StringVar(&t.rows, "trial-rows", "", "like --trial, and write all rows that differ to this `file`, as JSON lines")
@@ -52,7 +53,7 @@ func (s *settings) runTrial(ctx context.Context, t *processor.Topology) error {
 	if s.files.wanted() || s.given["finish"] != nil {
 		return errors.New("a trial follows the deployed application, so it takes neither files nor --finish")
 	}
-	report, err := s.trialWithRows(ctx, t, trial.Options{From: s.trial.from.Time, Until: end.Time, Calls: s.trial.calls})
+	report, err := s.trialWithRows(ctx, t, trial.Options{From: s.trial.from.Time, Until: end.Time, Savepoint: s.trial.savepoint, Calls: s.trial.calls})
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("the trial was interrupted")

@@ -21,6 +21,9 @@ type Options struct {
 	From time.Time
 	// Until excludes the rows with this or a later timestamp. Default: up to the deployed version's position.
 	Until time.Time
+	// Savepoint is the directory of a snapshot (millrace app snapshot). The new version starts with its state, and replays
+	// only the later input. Default: the new version starts without state.
+	Savepoint string
 	// Calls lets MapValuesAsync call its function. Default: the results that depend on such calls are not compared.
 	Calls bool
 	// OnDifference is called for each row that differs. An error ends the trial. Default: none.
@@ -84,7 +87,7 @@ type Difference struct {
 	Store     bool           `json:"store"`
 	Kind      Kind           `json:"kind"`
 	Key       jsontext.Value `json:"key"`
-	Timestamp int64          `json:"timestamp"`          // of the new version's row, if it has one; ms since the Unix epoch
+	Timestamp int64          `json:"timestamp"`         // of the new version's row, if it has one; ms since the Unix epoch
 	Deployed  jsontext.Value `json:"deployed,omitzero"` // nil if the row is added
 	New       jsontext.Value `json:"new,omitzero"`      // nil if the row is missing
 }

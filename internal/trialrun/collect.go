@@ -4,6 +4,7 @@ package trialrun
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,20 +26,34 @@ func (r *run) begin(ctx context.Context, res *result, number int) error {
 		return nil
 	}
 	for _, p := range r.cut.partitions(res.topic) {
-		deleted := newDisorder()
-		err := r.read(ctx, p, r.cut.ranges[p].Start, r.cut.ranges[p].End, func(record *plan.Raw) error {
-			deleted.add(record.Timestamp)
-			return res.add(rowdiff.Deployed, p.Num, record)
-		})
-		if err != nil {
+		if err := r.readDeployedPartition(ctx, res, p); err != nil {
 			return err
-		}
-		if !res.Store && r.cut.truncated(p) {
-			res.deletedUntil[p.Num] = deleted.bound()
-			r.note("topic %s has lost its oldest records: earlier rows that only the new version has are not compared", res.topic)
 		}
 	}
 	return res.join.Flush()
+}
+
+func (r *run) readDeployedPartition(ctx context.Context, res *result, p kafkaio.Partition) error {
+	have, deleted := r.cut.ranges[p], newDisorder()
+	shared := int64(0) // the records before this offset are older than the savepoint, and so belong to both versions
+	if saved := r.savedPartition(p); saved != nil && !res.Store {
+		shared = saved.End
+	}
+	from := have.Start
+	if !res.ByKey {
+		from = max(from, shared)
+	}
+	err := r.read(ctx, p, from, have.End, func(record *plan.Raw) error {
+		if deleted.add(record.Timestamp); record.Offset >= shared {
+			return res.add(rowdiff.Deployed, p.Num, record)
+		}
+		return errors.Join(res.add(rowdiff.Deployed, p.Num, record), res.add(rowdiff.Settled, p.Num, record))
+	})
+	if !res.Store && r.cut.truncated(p) && have.Start > shared {
+		res.deletedUntil[p.Num] = deleted.bound()
+		r.note("topic %s has lost its oldest records: earlier rows that only the new version has are not compared", res.topic)
+	}
+	return err
 }
 
 func (res *result) add(origin rowdiff.Origin, partition int32, record *plan.Raw) error {
@@ -54,7 +69,7 @@ func (res *result) add(origin rowdiff.Origin, partition int32, record *plan.Raw)
 
 // readTried adds the records that the new version has written since the last call.
 func (r *run) readTried(ctx context.Context, origin rowdiff.Origin) error {
-	topics, err := r.Private.AllTopics(ctx)
+	topics, err := r.private.AllTopics(ctx)
 	if err != nil {
 		return err
 	}
@@ -74,16 +89,16 @@ func (r *run) readTried(ctx context.Context, origin rowdiff.Origin) error {
 
 func (r *run) readTriedTopic(ctx context.Context, res *result, topic kafkaio.Topic, origin rowdiff.Origin) error {
 	parts := kafkaio.Partitions(res.topic, topic.Partitions)
-	ends, err := r.Private.Settled(ctx, parts, nil)
+	ends, err := r.private.Settled(ctx, parts, nil)
 	if err != nil {
 		return err
 	}
-	ranges, err := r.Private.Ranges(ctx, parts)
+	ranges, err := r.private.Ranges(ctx, parts)
 	if err != nil {
 		return err
 	}
 	for _, p := range parts {
-		err := kafkaio.Each(ctx, r.Private.Read(p, topic.ID, max(res.tried[p.Num], ranges[p].Start), ends[p].Offset), func(record *plan.Raw) error {
+		err := kafkaio.Each(ctx, r.private.Read(p, topic.ID, max(res.tried[p.Num], ranges[p].Start), ends[p].Offset), func(record *plan.Raw) error {
 			if !res.Store && (record.Key == nil || topic.Partitions != r.cut.topics[res.topic].Partitions) {
 				return res.add(origin, anyPartition, record)
 			}

@@ -54,6 +54,15 @@ func (c *cut) truncated(p kafkaio.Partition) bool {
 	return c.ranges[p].Start > 0 && c.configs[p.Topic][cleanupPolicy] != "compact"
 }
 
+// grownAt returns the offset before which the records of an input were partitioned for fewer partitions. Their state has
+// moved since, so they cannot be replayed.
+func (c *cut) grownAt(p kafkaio.Partition) int64 {
+	if c.layout == nil || int(p.Num) >= len(c.layout.Grown[p.Topic]) {
+		return 0
+	}
+	return c.layout.Grown[p.Topic][p.Num]
+}
+
 // reads reports whether the deployed version reads a topic.
 func (c *cut) reads(topic string) bool {
 	if c.layout != nil {
@@ -70,7 +79,7 @@ func (r *run) describeCluster(ctx context.Context) (c *cut, err error) {
 	if c.topics, err = r.Deployed.AllTopics(ctx); err != nil {
 		return nil, err
 	}
-	for _, journal := range []string{plan.RescaleTopic(r.plan.App)} {
+	for _, journal := range []string{plan.RescaleTopic(r.plan.App), layout.RestoreTopic(r.plan.App)} {
 		if _, ok := c.topics[journal]; ok {
 			return nil, fmt.Errorf("topic %s exists: a rescale or a return to a savepoint is unfinished", journal)
 		}

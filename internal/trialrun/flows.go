@@ -4,6 +4,7 @@ package trialrun
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/dsl/windowspec"
@@ -118,7 +119,7 @@ func memoryOf(st *plan.Store) int64 {
 	}
 	w, ok := windowOptions(st.Empty())
 	switch {
-	case !ok:
+	case !ok || w.Duplicates && strings.Contains(st.Rules.Windows, "-"): // a join with a negative bound reaches beyond its size
 		return never
 	case windowspec.Time(w.Calendar).IsCalendar():
 		return w.Size + 2*time.Hour.Milliseconds() // a change of the clocks lengthens a window
@@ -138,7 +139,9 @@ func (f flows) updates(sink *plan.Node) (updates, rekeyed bool) {
 	})
 	updates = sink.Table || slices.ContainsFunc(path, func(n *plan.Node) bool { return isChanges(n) && !isFinal(n.Parents[0]) })
 	return updates, !sink.Table &&
-		slices.ContainsFunc(path, func(n *plan.Node) bool { return slices.Contains([]string{"map", "select-key", "flat-map", "process"}, n.Op) })
+		slices.ContainsFunc(path, func(n *plan.Node) bool {
+			return slices.Contains([]string{"map", "select-key", "flat-map", "process"}, n.Op)
+		})
 }
 
 // isFinal reports whether the table that n emits has one change for each window, at its close.

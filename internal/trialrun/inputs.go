@@ -70,9 +70,13 @@ func (r *run) boundInput(ctx context.Context, in *input) error {
 		at := c.committed[p]
 		part := &inputPart{Partition: p, start: c.ranges[p].Start, committed: c.ranges[p].End, end: c.ranges[p].End}
 		in.parts = append(in.parts, part)
-		lost, reached := c.truncated(p), plan.NoTime
-		if c.layout != nil && int(p.Num) < len(c.layout.Grown[in.topic]) { // earlier records are in other partitions than their state
-			part.start, lost = max(part.start, c.layout.Grown[in.topic][p.Num]), lost || c.layout.Grown[in.topic][p.Num] > 0
+		saved, err := r.startAtSavepoint(part)
+		if err != nil {
+			return err
+		}
+		lost, reached := !saved && c.truncated(p), plan.NoTime
+		if grown := c.grownAt(p); !saved && grown > 0 {
+			part.start, lost = max(part.start, grown), true
 		}
 		if !in.sources[0].Global && c.reads(in.topic) {
 			part.committed = min(max(at.Offset, part.start), part.end)
@@ -125,7 +129,7 @@ func (r *run) findLoss(ctx context.Context, in *input, part *inputPart, reached 
 
 // skipBefore returns the event time before which no record of an input affects a row in the range of the trial.
 func (r *run) skipBefore(in *input) int64 {
-	if r.From.IsZero() {
+	if r.From.IsZero() || r.saved != nil {
 		return always
 	}
 	memory := int64(0)
@@ -147,7 +151,7 @@ func (r *run) createTopics(ctx context.Context) error {
 	partitions := int32(1)
 	for _, in := range r.inputs {
 		partitions = max(partitions, r.cut.topics[in.topic].Partitions)
-		r.Private.Limit(in.topic, anySize)
+		r.private.Limit(in.topic, anySize)
 		topics = append(topics, kafkaio.NewTopic{Name: in.topic, Partitions: r.cut.topics[in.topic].Partitions, Replication: 1, Configs: map[string]string{
 			maxBytes: strconv.Itoa(anySize), "message.timestamp.after.max.ms": strconv.FormatInt(never, 10),
 		}})
@@ -162,12 +166,12 @@ func (r *run) createTopics(ctx context.Context) error {
 		}
 		topics = append(topics, topic)
 	}
-	return r.Private.CreateTopics(ctx, topics)
+	return r.private.CreateTopics(ctx, topics)
 }
 
 // copyInputs copies the records that the deployed version has processed, or else the rest.
 func (r *run) copyInputs(ctx context.Context, processed bool) error {
-	return kafkaio.Send(ctx, r.Private, func(producer kafkaio.Producer) error {
+	return kafkaio.Send(ctx, r.private, func(producer kafkaio.Producer) error {
 		for _, in := range r.inputs {
 			skipBefore := r.skipBefore(in)
 			for _, part := range in.parts {

@@ -74,6 +74,9 @@ func (r *run) topicResult(topic string, sinks []*plan.Node) *result {
 	if r.cut.compacts(topic) {
 		res.mode = rowdiff.Last
 	}
+	if r.saved != nil && r.saved.Topic(topic) == nil && r.saved.Existed(topic) {
+		res.Skipped = "the savepoint does not show which of its records are older"
+	}
 	failing := r.flows.where(func(n *plan.Node) bool { return r.sendsDeadLetters(n, topic) })
 	res.otherTime = res.untimed || slices.ContainsFunc(r.flows.causesOf(failing), func(n *plan.Node) bool { return n.Extracts })
 	return r.writtenBy(res, slices.Concat(sinks, failing))

@@ -25,6 +25,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/savepoint"
 	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/internal/trialrun/rowdiff"
 	"github.com/millrace/millrace/processor"
@@ -40,12 +41,15 @@ const (
 // Config has the surroundings of a trial.
 type Config struct {
 	trial.Options
-	// Deployed is the cluster of the deployed version. Private is an empty one that creates topics on demand, and deletes
-	// no records.
-	Deployed, Private *kafkaio.Kafka
-	// Engine configures the runs on the private cluster. Its Stores also hold the rows to compare.
+	// Deployed is the cluster of the deployed version.
+	Deployed *kafkaio.Kafka
+	// Private leads to an empty cluster that creates topics on demand, and deletes no records.
+	Private kafkaio.Config
+	// Engine configures the runs on the private cluster.
 	Engine processor.Config
-	Log    *slog.Logger
+	// Rows is an empty backend for the rows to compare.
+	Rows statestore.Backend
+	Log  *slog.Logger
 	// Watch shows the progress of a run until its context ends.
 	Watch func(context.Context, *processor.App)
 }
@@ -56,6 +60,8 @@ type run struct {
 	topology *processor.Topology
 	plan     *plan.Plan
 	flows    flows
+	private  *kafkaio.Kafka
+	saved    *savepoint.Savepoint // nil: the new version starts without state
 	cut      *cut
 	inputs   []*input
 	results  []*result
@@ -88,25 +94,33 @@ func Run(ctx context.Context, t *processor.Topology, cfg Config) (_ trial.Report
 		}
 		defer restore()
 	}
-	db, err := statestore.BackendOf(cfg.Engine.Stores).Open("trial")
-	if err != nil {
+	if r.private, err = kafkaio.Open(cfg.Private); err != nil {
 		return trial.Report{}, err
 	}
-	defer func() { err = errors.Join(err, db.Close()) }()
-	if r.rows, err = db.Base("rows"); err != nil {
-		return trial.Report{}, err
-	}
-	if slices.ContainsFunc(graph.Nodes, func(n *plan.Node) bool { return n.OwnState }) { // only these can see offsets
-		if r.offsets.gaps, err = db.Base("offsets"); err != nil {
-			return trial.Report{}, err
-		}
-	}
-	for _, step := range []func(context.Context) error{r.survey, r.readDeployed, r.replay, r.readRest} {
+	defer r.private.Close()
+	for _, step := range []func(context.Context) error{r.openRows, r.openSavepoint, r.survey, r.readDeployed, r.replay, r.readRest} {
 		if err := step(ctx); err != nil {
 			return trial.Report{}, err
 		}
 	}
 	return r.compare(ctx)
+}
+
+// rowsMemory is the budget from which the backend of the rows sizes its buffers.
+const rowsMemory = 128 << 20
+
+func (r *run) openRows(context.Context) error {
+	if budgeted, ok := r.Rows.(statestore.Budgeted); ok {
+		budgeted.UseBudget(statestore.NewBudget(rowsMemory), 1)
+	}
+	db, err := r.Rows.Open("trial") // the backend's Close closes it
+	if err != nil {
+		return err
+	}
+	if r.rows, err = db.Base("rows"); err == nil && slices.ContainsFunc(r.flows.nodes, func(n *plan.Node) bool { return n.OwnState }) {
+		r.offsets.gaps, err = db.Base("offsets") // only such operators can see offsets
+	}
+	return err
 }
 
 // survey reads the state of the deployed cluster, and decides what to copy and to compare.
@@ -137,12 +151,16 @@ func (r *run) readDeployed(ctx context.Context) error {
 	if err := r.createTopics(ctx); err != nil {
 		return err
 	}
+	if err := r.loadSavepoint(ctx); err != nil {
+		return err
+	}
 	return r.copyInputs(ctx, true)
 }
 
 // replay runs the new version, and reads its results after each run.
 func (r *run) replay(ctx context.Context) error {
 	r.Log.Info("running the new version", "records", r.records)
+	defer r.shiftPositions()()
 	c := r.cut
 	first := processor.End{Finish: c.finished && !c.moving}
 	if c.settled != never {

@@ -122,7 +122,9 @@ func TestUpdatingWindowsCountByTheirLastValueAndARangeSkipsInput(t *testing.T) {
 		t, orders := s.source()
 		counts := orders.GroupBy("customers", func(_ string, o order) string { return o.Customer }).
 			Windowed(window.Hopping(2*time.Minute, time.Minute).Grace(grace * time.Millisecond)).Emit(emit).Count("counts")
-		kstream.FromTable(counts).Map(func(w window.Key[string], n opt.V[int64]) (string, int64) { return fmt.Sprint(w.Key, "@", w.Start), n.Value }).To(s.numbers("counts"))
+		kstream.FromTable(counts).Map(func(w window.Key[string], n opt.V[int64]) (string, int64) {
+			return fmt.Sprint(w.Key, "@", w.Start), n.Value
+		}).To(s.numbers("counts"))
 		return t
 	}
 	s.produce(900)

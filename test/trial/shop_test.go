@@ -61,14 +61,15 @@ const (
 // A shop is a deployed application with its input.
 type shop struct {
 	*testing.T
-	app     string
-	cfg     millrace.Config
-	client  *kgo.Client
-	admin   *kadm.Client
-	rand    *rand.Rand
-	start   int64
-	orders  []order
-	effects atomic.Int64
+	app        string
+	cfg        millrace.Config
+	client     *kgo.Client
+	admin      *kadm.Client
+	rand       *rand.Rand
+	start      int64
+	partitions int // of the orders
+	orders     []order
+	effects    atomic.Int64
 }
 
 func must[T any](v T, err error) T {
@@ -87,7 +88,7 @@ func bundled(t *testing.T) string {
 
 func newShop(t *testing.T, addr string) *shop {
 	t.Helper()
-	s := &shop{T: t, app: fmt.Sprintf("shop%d", time.Now().UnixNano()), rand: testkit.Rand(t), start: time.Now().Add(-48 * time.Hour).Truncate(time.Hour).UnixMilli()}
+	s := &shop{T: t, partitions: partitions, app: fmt.Sprintf("shop%d", time.Now().UnixNano()), rand: testkit.Rand(t), start: time.Now().Add(-48 * time.Hour).Truncate(time.Hour).UnixMilli()}
 	s.cfg = millrace.Config{Brokers: []string{addr}, Partitions: partitions, Engine: processor.Config{Logger: slog.New(slog.DiscardHandler)}}
 	s.client = must(kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner())))
 	t.Cleanup(s.client.Close)
@@ -133,7 +134,7 @@ func (s *shop) produce(n int) {
 		id := len(s.orders)
 		o := order{id, fmt.Sprint("c", s.rand.IntN(40)), s.rand.Int64N(500), s.start + int64(id-s.rand.IntN(10))*1000 + int64(id%1000)}
 		s.orders = append(s.orders, o)
-		records = append(records, &kgo.Record{Topic: s.name("orders"), Partition: int32(id % partitions), Key: []byte("region"), Value: must(json.Marshal(o))})
+		records = append(records, &kgo.Record{Topic: s.name("orders"), Partition: int32(id % s.partitions), Key: []byte("region"), Value: must(json.Marshal(o))})
 	}
 	if err := s.client.ProduceSync(s.Context(), records...).FirstErr(); err != nil {
 		s.Error(err)
