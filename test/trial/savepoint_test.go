@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/savepoint"
 	"github.com/millrace/millrace/internal/topicadmin"
@@ -55,25 +54,24 @@ func TestASavepointStandsInForDeletedInput(t *testing.T) {
 	}
 }
 
-func TestAPatternContinuesAfterASavepoint(t *testing.T) {
+func TestDuplicatesOfRecordsBeforeASavepointAreDropped(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, bundled(t))
-	must(s.admin.DeleteTopic(t.Context(), s.name("orders")))
-	must(s.admin.CreateTopic(t.Context(), 1, 1, nil, s.name("orders")))
-	s.partitions = 1
 	topology := func() *processor.Topology {
 		t, orders := s.source()
-		pairs := cep.Begin("large", func(o order) bool { return o.Cents > 250 }).Times(2).Within(time.Minute).AfterMatch(cep.SkipPastLast)
-		first := func(m cep.Match[order]) int64 { return int64(m.Of("large")[0].ID) }
-		cep.Detect(orders.GroupByKey(), "pairs", pairs, first, cep.Lateness(grace*time.Millisecond)).To(s.numbers("pairs"))
+		orders.DropDuplicates("seen", time.Hour, func(_ string, o order) int64 { return o.Cents }).
+			MapValues(func(o order) int64 { return o.Cents }).To(s.numbers("prices"))
 		return t
 	}
+	s.partitions = 1 // all orders have one key
+	must(s.admin.DeleteTopic(t.Context(), s.name("orders")))
+	must(s.admin.CreateTopic(t.Context(), 1, 1, nil, s.name("orders")))
 	s.produce(200)
 	s.deploy(topology(), processor.End{})
 	from := trial.Options{Savepoint: s.takeSavepoint()}
 	s.produce(200)
 	s.deploy(topology(), processor.End{})
-	if report := s.wantNoDifference(topology(), from); s.result(report, "pairs").Equal < 30 {
-		t.Errorf("want the later pairs compared:\n%v", report)
+	if report := s.wantNoDifference(topology(), from); s.result(report, "prices").Equal < 50 {
+		t.Errorf("want the later prices compared:\n%v", report)
 	}
 }
