@@ -31,7 +31,7 @@ func TestTheFlagsOfATrialFindTheBundledBrokerRunningOrStopped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer deployed.Close(t.Context())
+	defer func() { _ = deployed.Close(t.Context()) }() // it is closed below, unless the test fails before
 	client, err := deployed.NewClient(kgo.ConsumeTopics("out"))
 	if err != nil {
 		t.Fatal(err)

@@ -38,17 +38,16 @@ func (r Report) String() string {
 
 func (r Report) writeTable(b *strings.Builder) {
 	table := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-	rows := "RESULT\tROWS\tEQUAL\tCHANGED\tMISSING\tADDED\tPENDING\tOUTSIDE\n"
+	_, _ = fmt.Fprintln(table, "RESULT\tROWS\tEQUAL\tCHANGED\tMISSING\tADDED\tPENDING\tOUTSIDE") // a strings.Builder does not fail
 	for _, r := range r.Results {
 		unit := "records"
 		if r.ByKey {
 			unit = "keys"
 		}
 		if r.Skipped == "" {
-			rows += fmt.Sprintf("%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", r.title(), unit, r.Equal, r.Changed, r.Missing, r.Added, r.Pending, r.Outside)
+			_, _ = fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", r.title(), unit, r.Equal, r.Changed, r.Missing, r.Added, r.Pending, r.Outside)
 		}
 	}
-	_, _ = table.Write([]byte(rows)) // a strings.Builder does not fail
 	_ = table.Flush()
 }
 

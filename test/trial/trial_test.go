@@ -85,7 +85,7 @@ func TestTheSameVersionDoesNotDifferUnderLoad(t *testing.T) {
 	s.produce(600)
 	s.deploy(s.topology(buggy), processor.End{})
 	running := must(millrace.Start(t.Context(), s.topology(buggy), s.cfg))
-	defer running.Close(t.Context())
+	defer func() { must(0, running.Close(t.Context())) }()
 	load, stop := context.WithCancel(t.Context())
 	var feeding sync.WaitGroup
 	defer feeding.Wait()
