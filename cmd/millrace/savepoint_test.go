@@ -360,3 +360,27 @@ func checkUntouched(t *testing.T, was *savepoint.Topic, records [salesPartitions
 		t.Error("no window had closed at the savepoint")
 	}
 }
+
+func TestASavepointNeedsNeitherFilesNorARunningApplication(t *testing.T) {
+	broker, dir := newBrokerOverTCP(t), t.TempDir()
+	inMemory := runVisits(t, broker, "")
+	visit(t, inMemory, 10)
+	take := func(broker string) (string, error) {
+		return command(t, "app", "snapshot", "visits-app", dir, "-b", broker, "--http", strings.TrimSuffix(inMemory.ConsoleURL(), "/"))
+	}
+	if out, err := take(newBrokerOverTCP(t)); err == nil || !strings.Contains(err.Error(), "has never run there") {
+		t.Errorf("with other brokers: %q, %v", out, err)
+	}
+	if out, err := take(broker); err != nil || !strings.HasPrefix(out, "savepoint of ") || !strings.Contains(out, "paused") {
+		t.Errorf("with stores in memory: %q, %v", out, err)
+	}
+	if err := inMemory.Close(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := take(broker); err != nil || !strings.HasPrefix(out, "savepoint of ") || strings.Contains(out, "paused") {
+		t.Errorf("when it is stopped: %q, %v", out, err)
+	}
+	if out, err := command(t, "app", "restore", "visits-app", dir, "-b", broker); err != nil || !strings.Contains(out, "INPUT TO READ AGAIN") {
+		t.Errorf("restore: %q, %v", out, err)
+	}
+}

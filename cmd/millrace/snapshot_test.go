@@ -89,7 +89,7 @@ type snapshotResult struct {
 
 func snapshot(t *testing.T, i *millrace.Instance, dir string) (r snapshotResult, fetched int64) {
 	t.Helper()
-	out, err := command(t, "app", "snapshot", "visits-app", dir, "--json", "--http", strings.TrimSuffix(i.ConsoleURL(), "/"))
+	out, err := command(t, "app", "snapshot", "visits-app", dir, "--json", "--files-only", "--http", strings.TrimSuffix(i.ConsoleURL(), "/"))
 	if err == nil {
 		err = json.Unmarshal([]byte(out), &r)
 	}

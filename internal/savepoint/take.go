@@ -35,7 +35,7 @@ import (
 
 var (
 	// ErrNotSteady reports that the application cannot stand still now, but may soon.
-	ErrNotSteady = errors.New("the application's tasks are not all running")
+	ErrNotSteady = errors.New("the application does not stand still")
 	// ErrNoLayout reports that an application has not described itself in the cluster.
 	ErrNoLayout = errors.New("the cluster has no layout of the application")
 	// ErrOlderRelease reports that an application is built with a release without savepoints.
@@ -170,18 +170,27 @@ func (t *taker) catchUp(ctx context.Context) error {
 // transactions, so it repeats until nothing has changed during a round.
 func (t *taker) cut(ctx context.Context) error {
 	now, err := t.look(ctx)
-	for done := false; !done && err == nil; {
-		before := now
-		if done, err = t.round(ctx, before); err == nil {
-			now, err = t.look(ctx)
-			done = done && t.isSame(before, now)
-		}
-	}
 	if err != nil {
 		return err
 	}
-	t.Time = time.Now().UTC().Truncate(time.Millisecond)
-	return t.checkUnchanged(ctx)
+	for {
+		before := now
+		complete, err := t.round(ctx, before)
+		if err != nil {
+			return err
+		}
+		if now, err = t.look(ctx); err != nil {
+			return err
+		}
+		if !maps.Equal(before.committed, now.committed) {
+			return fmt.Errorf("%w: it has committed during the cut", ErrNotSteady)
+		}
+		grown := func(p kafkaio.Partition) bool { return before.ranges[p].End != now.ranges[p].End }
+		if complete && !slices.ContainsFunc(t.parts(Role.IsInternal), grown) { // outputs may have other writers
+			t.Time = time.Now().UTC().Truncate(time.Millisecond)
+			return t.checkUnchanged(ctx)
+		}
+	}
 }
 
 // A moment holds the committed offsets and the ranges of logs.
@@ -201,12 +210,6 @@ func (t *taker) look(ctx context.Context) (m moment, err error) {
 	}
 	m.ranges, err = t.cluster.Kafka.Ranges(ctx, t.parts(anyRole))
 	return m, err
-}
-
-// isSame reports whether the application has done nothing between two moments. Outputs may have other writers.
-func (t *taker) isSame(a, b moment) bool {
-	return maps.Equal(a.committed, b.committed) &&
-		!slices.ContainsFunc(t.parts(Role.IsInternal), func(p kafkaio.Partition) bool { return a.ranges[p].End != b.ranges[p].End })
 }
 
 func anyRole(Role) bool { return true }

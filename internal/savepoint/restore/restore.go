@@ -13,12 +13,14 @@
 //	check.go     compares the cluster with the savepoint
 //	outputs.go   decides what happens to each output
 //	tables.go    takes back the changes of an output table
+//	rows.go      pairs its rows with those of the savepoint
 package restore
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"time"
 
@@ -148,10 +150,9 @@ func (j *job) prepareJournal(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	for name, s := range earlier.Settings {
-		j.journal.Settings[name] = s
-	}
-	return nil
+	maps.Copy(j.journal.Settings, earlier.Settings)
+	_, err = j.Logs(ctx, existing...) // waits for the transactions of dead instances, whose markers would land in the new topics
+	return err
 }
 
 func (j *job) settings(t *savepoint.Topic) topicadmin.Settings {

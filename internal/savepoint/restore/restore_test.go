@@ -300,7 +300,7 @@ func TestASnapshotContinuesThePreviousOneAndKeepsItIfItFails(t *testing.T) {
 	_, err := savepoint.Take(l.ctx, l.cluster(), l.dir, savepoint.Options{Progress: func(int64) {}, Pause: func(context.Context, func(context.Context) error) error {
 		return savepoint.ErrNotSteady
 	}})
-	wantError(t, err, "not all running")
+	wantError(t, err, "does not stand still")
 	if names, _ := filepath.Glob(filepath.Join(l.dir, "savepoint", "ledger", "*.sz")); len(names) != len(first) {
 		t.Errorf("%d files are left of %d", len(names), len(first))
 	}

@@ -4,14 +4,11 @@ package restore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/order"
@@ -22,7 +19,7 @@ import (
 
 // A table is corrected by comparing all its rows with those of the savepoint. Reading only the new records would not
 // do: compaction removes a row that the abandoned run has deleted, and later its tombstone too. The comparison also
-// makes a second attempt write nothing twice. A temporary database sorts the rows, so that memory stays bounded.
+// makes a second attempt write nothing twice.
 
 // restoredHeader marks the records that a restore writes to an output table. It has no value.
 const restoredHeader = "millrace.restored"
@@ -75,43 +72,48 @@ func (j *job) correctTables(ctx context.Context) error {
 
 // corrections writes the records that give a table its rows of the savepoint.
 func (j *job) corrections(ctx context.Context, t table, to topicadmin.Writer) error {
-	for n, r := range j.Readers(t.log, t.log.Starts, t.log.Ends) {
-		end := t.endAtSavepoint(n)
-		if t.was.ID == t.log.ID && end == t.log.Ends[n] {
+	for n, log := range j.Readers(t.log, t.log.Starts, t.log.Ends) {
+		if t.was.ID == t.log.ID && t.endAtSavepoint(n) == t.log.Ends[n] {
 			continue
 		}
-		expiredBefore := int64(0)
-		if t.policy.Deletes() && t.was.ID == t.log.ID {
-			expiredBefore = t.log.Starts[n]
-		}
-		if err := withRows(func(rows *rows) error {
-			if t.was.Whole {
-				if err := j.saved.Records(&t.was.Partitions[n], func(r *plan.Raw) error { return errors.Join(rows.put(then, r), ctx.Err()) }); err != nil {
-					return err
-				}
-			}
-			if err := kafkaio.Each(ctx, r, func(r *plan.Raw) error {
-				if !t.was.Whole && r.Offset < end {
-					return rows.put(then, r)
-				}
-				return rows.put(now, r)
-			}); err != nil {
-				return err
-			}
-			return rows.each(func(was, is *plan.Raw) error {
-				if is == nil && (!t.was.Whole || was.Offset < expiredBefore) { // unchanged, or deleted by retention
-					return nil
-				}
-				if r := correction(was, is); r != nil {
+		rows := newRows()
+		err := j.readRows(ctx, t, n, log, rows)
+		if err == nil {
+			err = rows.each(func(was, is *plan.Raw) error {
+				if r := correction(was, is); r != nil && (is != nil || t.isRemovedByCompaction(n, was)) {
 					return to(int32(n), r)
 				}
 				return ctx.Err()
 			})
-		}); err != nil {
+		}
+		if err := errors.Join(err, rows.close()); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// readRows adds both sides of a partition to rows. A topic that is not compacted still has the records of the
+// savepoint, so its present side is only the abandoned records.
+func (j *job) readRows(ctx context.Context, t table, n int, log kafkaio.Reader, rows *rows) error {
+	if t.was.Whole {
+		if err := j.saved.Records(&t.was.Partitions[n], func(r *plan.Raw) error { return cmp.Or(rows.add(then, r), ctx.Err()) }); err != nil {
+			return err
+		}
+	}
+	return kafkaio.Each(ctx, log, func(r *plan.Raw) error {
+		if !t.was.Whole && r.Offset < t.endAtSavepoint(n) {
+			return rows.add(then, r)
+		}
+		return rows.add(now, r)
+	})
+}
+
+// isRemovedByCompaction reports whether a record of the savepoint whose key the present side lacks was deleted by the
+// abandoned run, rather than by retention or not at all.
+func (t table) isRemovedByCompaction(partition int, r *plan.Raw) bool {
+	expired := t.policy.Deletes() && t.was.ID == t.log.ID && r.Offset < t.log.Starts[partition]
+	return t.was.Whole && !expired
 }
 
 // correction returns the record that changes a row back, or nil if it is as it was. was and is are the last records of
@@ -127,92 +129,4 @@ func correction(was, is *plan.Raw) *plan.Raw {
 	was.Headers = slices.DeleteFunc(was.Headers, func(h plan.Header) bool { return h.Key == order.Header || h.Key == restoredHeader })
 	was.Headers = append(was.Headers, plan.Header{Key: restoredHeader})
 	return was
-}
-
-// A side tells the rows of the savepoint from the present ones.
-type side byte
-
-const (
-	then side = iota
-	now
-)
-
-// rows holds the last record of each key, for both sides. A key is length | record key | side, and a value is a record
-// as in a savepoint.
-type rows struct {
-	db         *pebble.DB
-	batch      *pebble.Batch
-	key, value []byte
-}
-
-const (
-	memtableBytes = 16 << 20
-	batchBytes    = 256 << 10
-)
-
-// quiet drops the database's informational messages.
-type quiet struct{ pebble.Logger }
-
-func (quiet) Infof(string, ...any) {}
-
-// withRows calls fn with empty rows in a temporary directory.
-func withRows(fn func(*rows) error) (err error) {
-	dir, err := os.MkdirTemp("", "millrace-restore-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	db, err := pebble.Open(dir, &pebble.Options{DisableWAL: true, MemTableSize: memtableBytes, Logger: quiet{pebble.DefaultLogger}})
-	if err != nil {
-		return err
-	}
-	r := &rows{db: db, batch: db.NewBatch()}
-	return errors.Join(fn(r), r.batch.Close(), db.Close())
-}
-
-func (s *rows) put(of side, r *plan.Raw) error {
-	if r.Key == nil { // not a row
-		return nil
-	}
-	s.key = append(append(binary.AppendUvarint(s.key[:0], uint64(len(r.Key))), r.Key...), byte(of))
-	s.value = savepoint.AppendRecord(s.value[:0], r)
-	if err := s.batch.Set(s.key, s.value, nil); err != nil || s.batch.Len() < batchBytes {
-		return err
-	}
-	return s.flush()
-}
-
-func (s *rows) flush() error {
-	defer s.batch.Reset()
-	return s.batch.Commit(pebble.NoSync)
-}
-
-// each calls fn for each key, with its records of both sides. A side that lacks the key has nil.
-func (s *rows) each(fn func(was, is *plan.Raw) error) (err error) {
-	if err := s.flush(); err != nil {
-		return err
-	}
-	it, err := s.db.NewIter(nil)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	for it.First(); it.Valid(); {
-		var sides [2]*plan.Raw
-		last := len(it.Key()) - 1
-		for s.key = append(s.key[:0], it.Key()[:last]...); it.Valid() && bytes.HasPrefix(it.Key(), s.key); it.Next() {
-			r := new(plan.Raw)
-			if err := savepoint.DecodeRecord(bytes.Clone(it.Value()), r); err != nil {
-				return err
-			}
-			sides[it.Key()[last]] = r
-		}
-		if err := it.Error(); err != nil {
-			return err
-		}
-		if err := fn(sides[then], sides[now]); err != nil {
-			return err
-		}
-	}
-	return nil
 }

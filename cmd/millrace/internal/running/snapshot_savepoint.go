@@ -187,7 +187,7 @@ func awaitHolds(ctx context.Context, holds chan engine.Held, cluster string) err
 		}
 	}
 	if len(tasks) != want {
-		return fmt.Errorf("%w: the instances have %d of %d", savepoint.ErrNotSteady, len(tasks), want)
+		return fmt.Errorf("%w: only %d of its %d tasks run", savepoint.ErrNotSteady, len(tasks), want)
 	}
 	return nil
 }
