@@ -37,7 +37,7 @@ type File struct {
 type Files struct{ Inputs, Outputs []File }
 
 // RunFiles runs t over files: it processes the rows of the inputs in the order of their event times, closes all
-// windows, and then replaces the output files. After an error or a crash, the output files are unchanged.
+// windows, and then replaces the output files. Each of them is always either the old file or the complete new one.
 //
 // The run starts without state, and has a broker and stores of its own. They are in a temporary directory within
 // cfg.Data, or else within the system's temporary directory. RunFiles ignores cfg.Brokers and cfg.Engine.Stores, does
@@ -92,12 +92,15 @@ func (f Files) run(ctx context.Context, t *processor.Topology, cfg Config, termi
 		Dir: dir.path, Log: log, Status: statusline.New(terminal),
 	}
 	if err := job.Load(ctx, env); err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	if err := cmp.Or(process(cfg), context.Cause(ctx)); err != nil {
 		return err
 	}
-	return job.Save(ctx, env)
+	if err := job.Save(ctx, env); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
 }
 
 func bindings(files []File) (all []filetopic.Binding) {

@@ -76,7 +76,8 @@ var (
 )
 
 func (c converter) appendNumber(dst []byte, s shape, text []byte) (_ []byte, err error) {
-	start, known := len(dst), false
+	var known bool
+	start := len(dst)
 	if c.csv != nil {
 		if dst, known, err = c.csv.AppendNumber(dst, text); err != nil {
 			return dst, err
