@@ -56,9 +56,13 @@ func (r Rewind) Metadata() string {
 }
 
 // CommittedTimes returns the partition time and the stream time in the metadata of an offset. A time is negative if
-// the task had none. ok is false if another program wrote the metadata.
+// the task had none, and 1 ms earlier if the task still had results to send. ok is false if another program wrote the
+// metadata.
 func CommittedTimes(metadata string) (partition, stream int64, ok bool) {
 	m, ok := decodeTimes(metadata)
+	if namedTimes(m.observed).of(punctuatedName) != plan.NoTime {
+		return max(m.partition, 0) - 1, max(m.stream, 0) - 1, ok
+	}
 	return m.partition, m.stream, ok
 }
 

@@ -5,6 +5,7 @@ package admin_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -393,4 +394,52 @@ func TestAResetToATimeMovesTheOffsetsOfAnotherProgram(t *testing.T) {
 	if r := decode[resetReport](t, f, "app reset java --to-datetime 1970-01-01T00:00:02Z"); r.Offsets[0].To != 2 {
 		t.Errorf("the reset moves %+v, want offset 2", r.Offsets)
 	}
+}
+
+// runToEnd runs a topology over its present input.
+func runToEnd(t *testing.T, f *cli.Flags, top *processor.Topology, onError processor.Policy) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
+	app, err := processor.Start(ctx, top, processor.Config{
+		Brokers: strings.Split(f.Brokers, ","), Dial: f.Dial, End: &processor.End{}, OnProcessError: onError, Logger: slog.New(slog.DiscardHandler),
+		Guarantee: processor.AtLeastOnce, // so that offsets count records
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = app.AwaitEnd(ctx)
+	if err := errors.Join(err, app.Close(ctx)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAResetToATimeDoesNotRepeatEarlierFailures(t *testing.T) {
+	f := clitest.Broker(t)
+	must(t, f, "topics create orders failed")
+	produce(t, f, "orders", "0", "1", "2", "3")
+	var tried []string
+	run := func() {
+		top := processor.NewTopology("shop")
+		orders := kstream.From(top, topic.Unkeyed[string]("orders"))
+		orders.TryForeach(func(r processor.Record[topic.NoKey, string]) error { tried = append(tried, r.Value); return nil })
+		orders.TryFilter(func(topic.NoKey, string) (bool, error) { return false, errors.New("no") })
+		runToEnd(t, f, top, processor.DeadLetter("failed"))
+	}
+	run()
+	must(t, f, "app reset shop --to-datetime 1970-01-01T00:00:03Z")
+	run()
+	if letters := decode[[]struct{ End int64 }](t, f, "offsets list failed")[0].End; letters != 5 || strings.Join(tried, "") != "01233" {
+		t.Errorf("%d dead letters and the side effects %v, want only those of record 3 twice", letters, tried)
+	}
+}
+
+func TestAResetToATimeRejectsAnApplicationThatReadsItsOutput(t *testing.T) {
+	f := clitest.Broker(t)
+	must(t, f, "topics create orders through")
+	top, through := processor.NewTopology("shop"), topic.Of[string, string]("through")
+	kstream.From(top, topic.Of[string, string]("orders")).To(through)
+	kstream.From(top, through).GroupByKey().Count("counts")
+	runToEnd(t, f, top, processor.Policy{})
+	wantRejected(t, f, "app reset shop --by-duration 1h", `reads its own output "through"`)
 }
