@@ -20,7 +20,7 @@ func FuzzExactJSON(f *testing.F) {
 	type row struct{ N int64 }
 	texts := []serdecore.Text{
 		serdeconv.Erase(serde.String).Text(), serdeconv.Erase(serde.Bytes).Text(), serdeconv.Erase(serde.Float64).Text(),
-		serdeconv.Erase(serde.MsgPack[row]()).Text(), serdeconv.Erase(serde.JSON[map[string]string]()).Text(),
+		serdeconv.Erase(serde.[row]()).Text(), serdeconv.Erase(serde.JSON[map[string]string]()).Text(),
 	}
 	f.Fuzz(func(t *testing.T, src []byte) {
 		src = append([]byte{}, src...)
