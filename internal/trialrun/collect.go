@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/plan"
@@ -18,9 +19,12 @@ import (
 const anyPartition = -1
 
 // begin starts the comparison of a result with the deployed version's records. Each result has its own number.
-func (r *run) begin(ctx context.Context, res *result, number int) error {
+func (r *run) begin(ctx context.Context, res *result, number int) (err error) {
 	if res.Skipped != "" {
 		return nil
+	}
+	if res.heldBack, err = r.holdsBack(ctx, res); err != nil {
+		return err
 	}
 	if res.join = rowdiff.New(r.rows, uint32(number), r.rules(res)); res.Skipped != "" {
 		return nil
@@ -50,8 +54,11 @@ func (r *run) readDeployedPartition(ctx context.Context, res *result, p kafkaio.
 		return errors.Join(res.add(rowdiff.Deployed, p.Num, record), res.add(rowdiff.Settled, p.Num, record))
 	})
 	if !res.Store && r.cut.truncated(p) && have.Start > shared {
-		res.deletedUntil[p.Num] = deleted.bound()
-		r.note("topic %s has lost its oldest records: earlier rows that only the new version has are not compared", res.topic)
+		expired, which := expiredUntil(r.cut.configs[res.topic], time.Now()), "old rows"
+		if res.deletedUntil[p.Num] = max(expired, deleted.bound()); expired == never {
+			which = "rows"
+		}
+		r.note("topic %s has lost its oldest records: %s that only the new version has are not compared", res.topic, which)
 	}
 	return err
 }
@@ -77,10 +84,10 @@ func (r *run) readTried(ctx context.Context, origin rowdiff.Origin) error {
 		return err
 	}
 	for _, res := range r.results {
-		if res.Skipped != "" || origin == rowdiff.Finishing && res.Store {
+		if res.Skipped != "" || origin == rowdiff.Finishing && !res.waitsForTime() {
 			continue
 		}
-		if err := r.readTriedTopic(ctx, res, topics[res.topic], origin); err != nil {
+		if err := r.readTriedTopic(ctx, res, topics[res.topic], r.originFor(res, origin)); err != nil {
 			return fmt.Errorf("read the new version's %s: %w", res.topic, err)
 		}
 	}

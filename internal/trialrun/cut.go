@@ -19,9 +19,11 @@ import (
 
 // The topic configs that a trial reads.
 const (
-	cleanupPolicy = "cleanup.policy"
-	timestampType = "message.timestamp.type"
-	maxBytes      = "max.message.bytes"
+	cleanupPolicy  = "cleanup.policy"
+	timestampType  = "message.timestamp.type"
+	maxBytes       = "max.message.bytes"
+	retentionMs    = "retention.ms"
+	retentionBytes = "retention.bytes"
 )
 
 // A cut is the state of the deployed cluster at about one moment. The results in its ranges include the effects of all
@@ -87,7 +89,7 @@ func (r *run) describeCluster(ctx context.Context) (c *cut, err error) {
 	if err := layout.Load(ctx, r.Deployed, plan.LayoutTopic(r.plan.App), c.topics, &c.layout); err != nil {
 		return nil, err
 	}
-	c.configs, err = r.Deployed.TopicConfigs(ctx, slices.Collect(maps.Keys(c.topics)), []string{cleanupPolicy, timestampType, maxBytes})
+	c.configs, err = r.Deployed.TopicConfigs(ctx, slices.Collect(maps.Keys(c.topics)), []string{cleanupPolicy, timestampType, maxBytes, retentionMs, retentionBytes})
 	return c, err
 }
 
@@ -97,6 +99,9 @@ func (r *run) takeCut(ctx context.Context) (err error) {
 	written, others := slices.Clone(between), []string(nil)
 	for _, res := range r.results {
 		written = append(written, res.topic)
+	}
+	for _, n := range r.flows.where(paces) {
+		written = append(written, r.plan.Changelog(n.Stores[0].Name))
 	}
 	if r.chooses() {
 		others = slices.DeleteFunc(slices.Collect(maps.Keys(c.topics)), r.plan.Private)

@@ -25,6 +25,8 @@ type result struct {
 	windows *windows // nil unless it is a store of windows or sessions
 
 	join *rowdiff.Join
+	// heldBack is true if the deployed version has updates for the result in a buffer: see paced.go.
+	heldBack bool
 	// untimed is true if the deployed topic replaces the timestamps of its records.
 	untimed bool
 	// otherTime is true if the timestamps are not event times: if untimed is set, or if dead letters keep their input's.
@@ -36,7 +38,11 @@ type result struct {
 
 // waitsForTime reports whether records reach the topic when time advances.
 func (res *result) waitsForTime() bool {
-	return res.Skipped == "" && !res.Store && slices.ContainsFunc(res.causes, func(n *plan.Node) bool { return n.DelayMs > 0 })
+	return res.Skipped == "" && (res.paced() || !res.Store && res.delayed())
+}
+
+func (res *result) delayed() bool {
+	return slices.ContainsFunc(res.causes, func(n *plan.Node) bool { return n.DelayMs > 0 })
 }
 
 // chooses reports whether the new version has a sink that chooses its topics.
@@ -154,6 +160,9 @@ func (r *run) rules(res *result) rowdiff.Rules {
 // openFrom returns the timestamp from which the unsettled input can create rows. For sessions it is earlier than that
 // input, because a session keeps its timestamp when it grows backwards.
 func (r *run) openFrom(res *result) int64 {
+	if res.heldBack {
+		return always
+	}
 	from := r.cut.settled
 	for _, n := range res.causes {
 		for _, st := range n.Stores {

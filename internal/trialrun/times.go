@@ -3,6 +3,9 @@
 package trialrun
 
 import (
+	"strconv"
+	"time"
+
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 )
@@ -75,3 +78,13 @@ func (d *disorder) add(at int64) {
 
 // bound returns the latest time of a deleted record, if those were no further out of order than the retained ones.
 func (d *disorder) bound() int64 { return later(d.first, d.most) }
+
+// expiredUntil returns the latest timestamp of a record that an output topic with these configs may have deleted. Only
+// retention by age sets a limit. The retained records do not, because tasks write a backlog one after another.
+func expiredUntil(configs map[string]string, now time.Time) int64 {
+	age, err := strconv.ParseInt(configs[retentionMs], 10, 64)
+	if err != nil || age < 0 || configs[retentionBytes] != "-1" {
+		return never
+	}
+	return now.UnixMilli() - age
+}

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
 	"github.com/millrace/millrace/opt"
@@ -133,6 +135,41 @@ func TestUpdatingWindowsCountByTheirLastValueAndARangeSkipsInput(t *testing.T) {
 	if counts := s.result(report, "counts"); !counts.ByKey || counts.Equal < 100 || counts.Outside < 100 || report.Records > 450 {
 		t.Errorf("want the windows of the last third compared by key, from half of the input:\n%v", report)
 	}
+}
+
+func TestUpdatesThatWaitForTheWallClockAreComparedOnceTheyAreEmitted(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, bundled(t))
+	topology := func(every time.Duration, fee version) *processor.Topology {
+		t, orders := s.source()
+		orders.GroupBy("customers", func(_ string, o order) string { return o.Customer }).
+			Aggregate("sums", agg.Sum(fee)).EmitEvery("paced", every).To(s.numbers("totals"))
+		return t
+	}
+	s.produce(200)
+	s.deploy(topology(time.Hour, buggy), processor.End{})
+	if report := s.wantNoDifference(topology(time.Millisecond, buggy), trial.Options{}); s.result(report, "totals").Pending == 0 {
+		t.Errorf("want pending totals while the deployed version holds them back:\n%v", report)
+	}
+	running := must(millrace.Start(t.Context(), topology(time.Millisecond, buggy), s.cfg))
+	reader := must(running.NewClient(kgo.ConsumeTopics(s.name("totals"))))
+	for left := customers(s.orders); left > 0; {
+		left -= reader.PollFetches(t.Context()).NumRecords()
+	}
+	reader.Close()
+	must(0, running.Close(t.Context()))
+	report, _ := s.try(topology(time.Hour, fixed), trial.Options{})
+	if topic, store := s.result(report, "totals"), s.result(report, "store sums"); topic.Changed == 0 || topic.Changed != store.Changed || topic.Equal != store.Equal {
+		t.Errorf("want the same differences in the topic as in the store:\n%v", report)
+	}
+}
+
+func customers(orders []order) int {
+	all := map[string]bool{}
+	for _, o := range orders {
+		all[o.Customer] = true
+	}
+	return len(all)
 }
 
 func TestATrialRegistersNoSchema(t *testing.T) {

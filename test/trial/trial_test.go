@@ -151,6 +151,7 @@ func (s *shop) deleteBefore(topic string, offset int64) {
 func TestDeletedInputAndResultsAreNoDifference(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, bundled(t))
+	must(s.admin.CreateTopic(t.Context(), partitions, 1, map[string]*string{"retention.bytes": new("1000000")}, s.name("fees")))
 	s.produce(1500)
 	s.deploy(s.topology(buggy), processor.End{})
 	s.deleteBefore("orders", 110)
