@@ -75,7 +75,7 @@ func showProgress(ctx context.Context, app *engine.App, line *statusline.Line) {
 	for share := 0.0; backoff.Sleep(ctx, 100*time.Millisecond) == nil; {
 		p := app.EndProgress()
 		share = max(share, float64(p.Done)/float64(max(p.Done+p.Left, 1))) // records for repartition topics add to the work
-		line.Show("%s\r", progressBar(p, share)) // a line of the log overwrites the bar
+		line.Show("%s\r", progressBar(p, share))                           // a line of the log overwrites the bar
 	}
 }
 

@@ -148,6 +148,22 @@ func (w *Worker) tasksOf(values map[string][]byte) map[group.Task]TaskStatus {
 	return tasks
 }
 
+// retractFinished deletes the reports of exhausted sources that a killed worker with this id has left. Once this worker
+// has joined the group, the others would take them for current, although the sources may have new input.
+func (w *Worker) retractFinished(ctx context.Context) error {
+	values, err := w.statuses.Read(ctx, connectstatus.TaskPrefix)
+	if err != nil {
+		return err
+	}
+	var stale []table.Entry
+	for _, t := range connectstatus.Decode(values, []string{w.cfg.ID}) {
+		if t.Finished && t.State == connectstatus.Running && w.catalog.all()[t.Connector] != nil {
+			stale = append(stale, table.Entry{Key: connectstatus.Key(t.Connector, t.ID)})
+		}
+	}
+	return w.statuses.Write(ctx, stale...)
+}
+
 // topicsInterval is how often a task reports again that it uses a topic, in case [Worker.ResetTopics] has cleared the
 // connector's list of topics.
 const topicsInterval = time.Minute

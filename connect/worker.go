@@ -166,7 +166,10 @@ func (w *Worker) open(ctx context.Context, fixed []*definition) (err error) {
 		return err
 	}
 	w.catalog.open(fixed)
-	if err := w.refresh(ctx); err != nil || w.cfg.Metrics == nil {
+	if err := w.refresh(ctx); err != nil {
+		return err
+	}
+	if err := w.retractFinished(ctx); err != nil || w.cfg.Metrics == nil {
 		return err
 	}
 	m := newMetrics(w.cfg.Group)

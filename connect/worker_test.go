@@ -146,6 +146,22 @@ func TestTheOlderOfTwoWorkersWithOneIDEnds(t *testing.T) {
 	connecttest.Await(t, "the group", newer.Ready)
 }
 
+func TestARestartedWorkerFirstRetractsThatItsSourceWasExhausted(t *testing.T) {
+	t.Parallel()
+	const topic, key = "millrace-connect-status", "status-task-in-0"
+	b := connecttest.Broker(t)
+	b.CreateTopic("numbers", 1)
+	cfg := connect.Config{ID: "one", Connectors: connectors{"in": {"connector.class": "test", "topic": "numbers", "parts": "1", "count": "1"}}}
+	must(t, start(t, b, cfg).Close())
+	const killed = `{"connector":"in","id":0,"state":"RUNNING","worker_id":"one","finished":true}`
+	b.Produce(connect.Record{Topic: topic, Key: []byte(key), Value: []byte(killed)})
+	start(t, b, cfg)
+	reports := values(slices.DeleteFunc(b.Records(topic), func(r connect.Record) bool { return string(r.Key) != key }))
+	if after := reports[slices.Index(reports, killed)+1:]; len(after) == 0 || after[0] != "" {
+		t.Errorf("the killed worker's report is followed by %q, want a tombstone", after)
+	}
+}
+
 func TestASourceThatIsShutOutSaysSo(t *testing.T) {
 	t.Parallel()
 	b := connecttest.Broker(t)
