@@ -18,9 +18,13 @@ func FuzzExactJSON(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	type row struct{ N int64 }
+	packed, err := serde.For[row]()
+	if err != nil {
+		f.Fatal(err)
+	}
 	texts := []serdecore.Text{
 		serdeconv.Erase(serde.String).Text(), serdeconv.Erase(serde.Bytes).Text(), serdeconv.Erase(serde.Float64).Text(),
-		serdeconv.Erase(serde.[row]()).Text(), serdeconv.Erase(serde.JSON[map[string]string]()).Text(),
+		serdeconv.Erase(packed).Text(), serdeconv.Erase(serde.JSON[map[string]string]()).Text(),
 	}
 	f.Fuzz(func(t *testing.T, src []byte) {
 		src = append([]byte{}, src...)
