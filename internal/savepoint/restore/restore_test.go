@@ -18,7 +18,9 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/taskstore"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/rescale"
 	"github.com/millrace/millrace/internal/savepoint"
 	"github.com/millrace/millrace/internal/savepoint/restore"
 	"github.com/millrace/millrace/internal/sys/backoff"
@@ -68,19 +70,43 @@ func TestARestoreIsCompletedAfterAStopAtEachStep(t *testing.T) {
 				t.Errorf("segment.ms = %q, %v: the operator's setting is lost", got, err)
 			}
 			l.wantCounts("counts", 100)
-			l.produce(entry(99)) // its mark has a higher offset than the new repartition topic gives it
-			l.must(l.run(false))
+			l.check()
 			l.wantCounts("ledger-distinct-changelog", 200)
 		})
 	}
+}
+
+func TestADuplicateIsKnownAlthoughItsRepartitionTopicStartsOver(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t, bundled(t))
+	l.more = dropsDuplicates
+	l.send(100)
+	l.must(l.run(false))
+	l.take()
+	l.restore(l.options())
+	l.produce(entry(99))
+	l.must(l.run(false))
+	l.wantCounts("ledger-distinct-changelog", 100)
 }
 
 func TestOffsetsThatAreLostAfterARestoreAreThoseOfTheSavepoint(t *testing.T) {
 	t.Parallel()
 	l := newLedger(t, bundled(t)).spoil()
 	l.restore(l.options())
+	const input = "ledger-by-account-repartition"
+	id, headers := l.logs()[input].ID, 0
+	l.each("ledger-counts-changelog", func(r *plan.Raw) {
+		if h, ok := taskstore.CommitHeaderIn(r.Headers); ok {
+			if headers++; h.Inputs[input].Offset != 0 || h.Inputs[input].TopicID != id {
+				t.Errorf("a commit header has %+v, want the start of the new topic", h.Inputs)
+			}
+		}
+	})
+	if headers == 0 {
+		t.Error("the changelog has no commit header")
+	}
 	var lost kadm.TopicsSet
-	lost.Add("ledger-by-account-repartition", 0, 1)
+	lost.Add(input, 0, 1)
 	_, err := l.cluster().Admin.DeleteOffsets(l.ctx, "ledger", lost)
 	l.must(err)
 	l.check()
@@ -330,4 +356,43 @@ func TestASavepointIsLoadedIntoAnotherCluster(t *testing.T) {
 	other.sent = 100
 	other.send(20)
 	other.check()
+}
+
+func TestTheBacklogOfARescaleIsPartOfASavepoint(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t, bundled(t))
+	l.send(100)
+	l.must(l.run(false))
+	l.send(50)
+	_, err := rescale.Run(l.ctx, rescale.Options{Link: l.link, Partitions: 4, Stopped: l.options().Stopped, Progress: func(string) {}})
+	l.must(err)
+	if l.take().Topic(plan.BacklogTopic("ledger", "entries")) == nil {
+		t.Fatal("the savepoint lacks the backlog")
+	}
+	l.send(50)
+	l.must(l.run(true))
+	l.restore(l.options())
+	l.check()
+}
+
+func TestRecordsThatAreTrimmedDuringASnapshotAreLeftOut(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t, bundled(t))
+	l.send(100)
+	l.must(l.run(false))
+	l.send(100)
+	l.must(l.run(false))
+	const changelog = "ledger-counts-changelog"
+	c, want, got := l.cluster(), 0, 0
+	l.must(c.Kafka.SetTopicConfigs(l.ctx, changelog, map[string]string{"cleanup.policy": "compact,delete"}))
+	_, err := savepoint.Take(l.ctx, c, l.dir, savepoint.Options{Progress: func(int64) {}, Pause: func(ctx context.Context, cut func(context.Context) error) error {
+		l.must(c.Kafka.DeleteRecords(ctx, map[kafkaio.Partition]int64{{Topic: changelog}: 2}))
+		return cut(ctx)
+	}})
+	l.must(err)
+	l.each(changelog, func(*plan.Raw) { want++ })
+	l.restore(l.options())
+	if l.each(changelog, func(*plan.Raw) { got++ }); got != want {
+		t.Errorf("the changelog has %d records, and had %d", got, want)
+	}
 }
