@@ -7,9 +7,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -42,8 +44,13 @@ func runVisits(t *testing.T, broker, data string) *millrace.Instance {
 // command runs a command in this process.
 func command(t *testing.T, args ...string) (string, error) {
 	t.Helper()
+	return commandWith(t, new(cli.Flags), args...)
+}
+
+func commandWith(t *testing.T, flags *cli.Flags, args ...string) (string, error) {
+	t.Helper()
 	var out bytes.Buffer
-	root := newRoot(new(cli.Flags))
+	root := newRoot(flags)
 	root.SetArgs(args)
 	root.SetOut(&out)
 	root.SetErr(&out)
@@ -84,16 +91,19 @@ type snapshotResult struct {
 		Task         string
 		FetchedBytes int64
 	}
-	Missing []string
+	Missing     []string
+	NoSavepoint string
 }
 
+// snapshot takes one without --brokers, on a machine that has no broker.
 func snapshot(t *testing.T, i *millrace.Instance, dir string) (r snapshotResult, fetched int64) {
 	t.Helper()
-	out, err := command(t, "app", "snapshot", "visits-app", dir, "--json", "--files-only", "--http", strings.TrimSuffix(i.ConsoleURL(), "/"))
+	noBroker := &cli.Flags{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }}
+	out, err := commandWith(t, noBroker, "app", "snapshot", "visits-app", dir, "--json", "--http", strings.TrimSuffix(i.ConsoleURL(), "/"))
 	if err == nil {
 		err = json.Unmarshal([]byte(out), &r)
 	}
-	if err != nil || len(r.Missing) > 0 || len(r.Tasks) != 2 {
+	if err != nil || len(r.Missing) > 0 || len(r.Tasks) != 2 || !strings.Contains(r.NoSavepoint, "--brokers") {
 		t.Fatalf("%s\n%v", out, err)
 	}
 	for _, task := range r.Tasks {
