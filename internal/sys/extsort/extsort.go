@@ -26,8 +26,9 @@ type Sorter struct {
 	starts  []uint32 // their positions
 	items   []keysort.Item
 
-	file *os.File // nil until the first run
-	ends []int64  // of the runs in file
+	file  *os.File // nil until the first run
+	named bool     // file is still in its directory
+	ends  []int64  // of the runs in file
 }
 
 const (
@@ -67,6 +68,7 @@ func (s *Sorter) spill() (err error) {
 		if s.file, err = os.CreateTemp(s.dir, "sort"); err != nil {
 			return err
 		}
+		s.named = os.Remove(s.file.Name()) != nil // so that a killed process leaves nothing; Windows does not allow it
 	}
 	s.items = keysort.Numbered(slices.Grow(s.items[:0], 2*len(s.starts)), len(s.starts))
 	sorted := keysort.Sort(s.items, func(i uint32) []byte {
@@ -126,6 +128,9 @@ func (s *Sorter) Each(visit func(key, value []byte) error) error {
 func (s *Sorter) Close() error {
 	if s.file == nil {
 		return nil
+	}
+	if !s.named {
+		return s.file.Close()
 	}
 	return errors.Join(s.file.Close(), os.Remove(s.file.Name()))
 }
