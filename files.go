@@ -7,13 +7,10 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -81,9 +78,12 @@ func (f Files) run(ctx context.Context, t *processor.Topology, cfg Config, termi
 	}
 	defer func() { err = errors.Join(err, dir.remove()) }()
 	cfg.Data, cfg.Partitions = dir.path, cmp.Or(cfg.Partitions, 4)
-	b, err := openPrivateBroker(ctx, cfg, log)
+	b, err := openPrivateBroker(ctx, broker.Config{
+		Dir: filepath.Join(dir.path, "broker"), Logger: slog.New(warnings{log.Handler()}),
+		AutoCreateTopics: true, NumPartitions: cfg.Partitions, OffsetsPartitions: 1, TransactionPartitions: 1,
+	})
 	if err != nil {
-		return fmt.Errorf("start the bundled broker: %w", err)
+		return err
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
 	cfg = cfg.on(b)
@@ -118,18 +118,6 @@ func logUnbound(log *slog.Logger, job *filetopic.Job) {
 	if len(outputs) > 0 {
 		log.Info("output topics without a file are discarded", "topics", outputs)
 	}
-}
-
-// openPrivateBroker opens a broker that keeps records of any time. It does not sync, because no later run reads its logs.
-func openPrivateBroker(ctx context.Context, cfg Config, log *slog.Logger) (*broker.Broker, error) {
-	b := broker.Config{
-		Dir: filepath.Join(cfg.Data, "broker"), Logger: slog.New(warnings{log.Handler()}), Flush: broker.FlushPolicy{Mode: broker.FlushOS},
-		AutoCreateTopics: true, NumPartitions: cfg.Partitions, OffsetsPartitions: 1, TransactionPartitions: 1,
-	}
-	if err := errors.Join(b.Set("log.retention.ms", "-1"), b.Set("log.message.timestamp.after.max.ms", strconv.FormatInt(math.MaxInt64, 10))); err != nil {
-		return nil, err
-	}
-	return broker.Open(ctx, b)
 }
 
 // on returns c for a run that is alone on b, without the settings that tie it to a cluster, to stores or to the clock.

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -75,21 +74,12 @@ func trialEngine(c processor.Config) processor.Config {
 	}
 }
 
-// openTrialBroker opens a broker that only this process can reach, and that neither deletes nor compacts records.
+// openTrialBroker opens a private broker that neither deletes nor compacts records.
 func openTrialBroker(ctx context.Context, dir string, createsTopics bool, log *slog.Logger) (*broker.Broker, error) {
 	const never = 100 * 365 * 24 * time.Hour
-	cfg := broker.Config{
-		Dir: dir, AutoCreateTopics: createsTopics, Flush: broker.FlushPolicy{Mode: broker.FlushOS},
-		RetentionCheckInterval: never, CleanerBackoff: never, OffsetsRetention: never, Logger: log,
-	}
-	if err := cfg.Set("log.retention.ms", "-1"); err != nil { // the engine checks the retention of tables
-		return nil, err
-	}
-	b, err := broker.Open(ctx, cfg)
-	if err != nil {
-		return nil, fmt.Errorf("start a private broker: %w", err)
-	}
-	return b, nil
+	return openPrivateBroker(ctx, broker.Config{
+		Dir: dir, AutoCreateTopics: createsTopics, RetentionCheckInterval: never, CleanerBackoff: never, OffsetsRetention: never, Logger: log,
+	})
 }
 
 func trialLink(app string, c processor.Config) kafkaio.Config {
@@ -98,16 +88,3 @@ func trialLink(app string, c processor.Config) kafkaio.Config {
 		Dialer: c.Dial, Extra: c.Client, Log: c.Logger, NoAutoCreate: true, ReadMemory: 8 << 20, MaxInFlight: 8 << 20,
 	}
 }
-
-// warnings passes on only warnings and errors, unless the log is at the level of debugging.
-type warnings struct{ slog.Handler }
-
-func (w warnings) Enabled(ctx context.Context, level slog.Level) bool {
-	return w.Handler.Enabled(ctx, slog.LevelDebug) || level >= slog.LevelWarn && w.Handler.Enabled(ctx, level)
-}
-
-func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return warnings{w.Handler.WithAttrs(attrs)}
-}
-
-func (w warnings) WithGroup(name string) slog.Handler { return warnings{w.Handler.WithGroup(name)} }

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	scratchPrefix = "millrace-files-"
+	scratchPrefix = "millrace-run-"
 	// scratchMark is a file that a run creates once it holds the lock of its directory.
 	scratchMark = "delete-after-this-run"
 )
 
-// A scratch is the working directory of one run over files. No other run reads it.
+// A scratch is the working directory of one trial or run over files. No other run reads it.
 type scratch struct {
 	path      string
 	lock      io.Closer
