@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
@@ -71,6 +72,9 @@ func (j *job) planInput(ctx context.Context, input string) error {
 	if err := topicdef.CheckName(backlog.Topic); err != nil {
 		return fmt.Errorf("the topic for unread records of %q: %w", input, err)
 	}
+	if err := j.checkMergeable(input); err != nil {
+		return err
+	}
 	switch have := j.Before[input].Partitions; {
 	case have > j.Target && !j.RewriteInputs:
 		return fmt.Errorf("input %q has %d partitions, and Kafka can't remove partitions: stop its producers, and pass --rewrite-inputs to delete it and write it again with %d",
@@ -91,6 +95,22 @@ func (j *job) planInput(ctx context.Context, input string) error {
 	}
 	j.Moves = append(j.Moves, backlog)
 	return nil
+}
+
+// checkMergeable fails if unread records of several old partitions would meet in a new one, and their timestamps do not
+// show their event-time order. Only the application can decode an event time, so the merge would make records late.
+func (j *journal) checkMergeable(input string) error {
+	old, from, unread := j.Before[input], j.Layout.Sources[input].Partitions, 0
+	for n := range old.Next {
+		if old.Next[n] < old.Ends[n] {
+			unread++
+		}
+	}
+	if unread < 2 || j.Target%from == 0 || !slices.ContainsFunc(old.Metadata, task.TimestampsDiffer) {
+		return nil
+	}
+	return fmt.Errorf("input %q has unread records whose Kafka timestamps are not their event times, so merging its partitions would make them late: "+
+		"let the application read them first (--until-end), or choose a multiple of %d partitions", input, from)
 }
 
 // rewrites reports whether an input is deleted and rewritten.

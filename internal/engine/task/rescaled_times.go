@@ -26,6 +26,14 @@ func RescaledTimesOf(metadata map[string]string) RescaledTimes {
 	return h
 }
 
+// TimestampsDiffer reports whether offset metadata shows that the Kafka timestamps of an input are far from its event
+// times, as when history was loaded without its timestamps.
+func TimestampsDiffer(metadata string) bool {
+	m, _ := decodeTimes(metadata)
+	stamp := namedTimes(m.observed).of(stampName)
+	return stamp >= 0 && m.partition >= 0 && max(stamp-m.partition, m.partition-stamp) > plan.MostAheadMs
+}
+
 // Merge adds the times of another task. The earlier of two times wins, so that the merge makes no record late.
 func (h *RescaledTimes) Merge(other RescaledTimes) { h.join(other, Earlier) }
 
