@@ -16,7 +16,7 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/app/statusline"
-	"github.com/millrace/millrace/internal/filetopic"
+	"github.com/millrace/millrace/internal/history/filetopic"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/processor"
 )

@@ -13,9 +13,9 @@ import (
 
 	"github.com/millrace/millrace/broker"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/history/trialrun"
 	"github.com/millrace/millrace/internal/kafka/clientconfig"
 	"github.com/millrace/millrace/internal/statestore"
-	"github.com/millrace/millrace/internal/trialrun"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/trial"
 )

@@ -13,8 +13,8 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // A router writes a record from an old partition to its new partition.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // readLayout returns the layout of an application, which is empty if the application has written none.

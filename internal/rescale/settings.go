@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
 	"github.com/millrace/millrace/internal/engine/topics"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // retainingTopic returns the definition of a topic that accepts all records of m, and never deletes any by retention.

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // stage copies all topics except the backlogs (the inputs' unread records), which must wait for the new partitions. If

@@ -14,9 +14,9 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // switchOver replaces the application's topics. Each step detects how much of it an earlier run has done.

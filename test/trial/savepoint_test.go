@@ -11,8 +11,8 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
-	"github.com/millrace/millrace/internal/savepoint"
-	"github.com/millrace/millrace/internal/topicadmin"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
+	"github.com/millrace/millrace/internal/history/savepoint"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/trial"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/app/statusline"
-	"github.com/millrace/millrace/internal/savepoint/restore"
+	"github.com/millrace/millrace/internal/history/savepoint/restore"
 )
 
 func newAppRestore(f *cli.Flags) *cobra.Command {

@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/app/statusline"
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/savepoint"
+	"github.com/millrace/millrace/internal/history/savepoint"
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/savepoint"
+	"github.com/millrace/millrace/internal/history/savepoint"
 	"github.com/millrace/millrace/internal/sys/vfs"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/millrace/millrace/cmd/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/savepoint"
-	"github.com/millrace/millrace/internal/topicadmin"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
+	"github.com/millrace/millrace/internal/history/savepoint"
 )
 
 const holdPath = "/api/instance/hold"

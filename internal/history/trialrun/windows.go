@@ -8,8 +8,8 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/history/trialrun/rowdiff"
 	"github.com/millrace/millrace/internal/statestore"
-	"github.com/millrace/millrace/internal/trialrun/rowdiff"
 )
 
 // windows reads the changelog of a window or session store, whose rows expire without tombstones. Nil stands for any

@@ -12,9 +12,9 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
+	"github.com/millrace/millrace/internal/history/savepoint"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/savepoint"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // A table is corrected by comparing all its rows with those of the savepoint. Reading only the new records would not

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/history/trialrun/rowdiff"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
-	"github.com/millrace/millrace/internal/trialrun/rowdiff"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/trial"
 )

@@ -5,8 +5,8 @@ package restore
 import (
 	"bytes"
 
+	"github.com/millrace/millrace/internal/history/savepoint"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/savepoint"
 	"github.com/millrace/millrace/internal/sys/extsort"
 )
 

@@ -19,12 +19,12 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/backoff"
 	"github.com/millrace/millrace/internal/sys/parallel"
 	"github.com/millrace/millrace/internal/sys/vfs"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // Once the application goes on after the cut, compaction may remove any record before the cut, and the application

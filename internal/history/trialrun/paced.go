@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/history/trialrun/rowdiff"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/trialrun/rowdiff"
 )
 
 // EmitEvery holds the updates of a table back by the wall clock, so two runs stop with different rows emitted. The

@@ -24,10 +24,10 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/history/savepoint"
+	"github.com/millrace/millrace/internal/history/trialrun/rowdiff"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/savepoint"
 	"github.com/millrace/millrace/internal/statestore"
-	"github.com/millrace/millrace/internal/trialrun/rowdiff"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/trial"
 )

@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
+	"github.com/millrace/millrace/internal/history/savepoint"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/savepoint"
 )
 
 // survey reads the cluster's topics and the layout of the abandoned version.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
+	"github.com/millrace/millrace/internal/history/trialrun/rowdiff"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/trialrun/rowdiff"
 )
 
 // anyPartition is the partition of a record of the new version that the deployed version may have written to any.

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/order"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
+	"github.com/millrace/millrace/internal/history/savepoint"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/savepoint"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // planOutputs finds the output tables to correct, and reports the abandoned records of the other outputs.

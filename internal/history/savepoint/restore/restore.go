@@ -26,8 +26,8 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
-	"github.com/millrace/millrace/internal/savepoint"
-	"github.com/millrace/millrace/internal/topicadmin"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
+	"github.com/millrace/millrace/internal/history/savepoint"
 )
 
 // Options configures a restore.

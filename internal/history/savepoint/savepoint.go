@@ -31,10 +31,10 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/task"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
 	"github.com/millrace/millrace/internal/kafka/topicidentity"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/vfs"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 const (

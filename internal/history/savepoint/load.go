@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/engine/kafkaio"
 	"github.com/millrace/millrace/internal/engine/layout"
 	"github.com/millrace/millrace/internal/engine/taskstore"
+	"github.com/millrace/millrace/internal/engine/topicadmin"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/topicadmin"
 )
 
 // LoadOptions configures [Savepoint.Load]. The zero value loads the savepoint as it is.
