@@ -42,7 +42,7 @@ func (p *Line) Show(format string, args ...any) {
 		return
 	}
 	if now := time.Now(); now.After(p.next) {
-		fmt.Fprintf(p.w, "\r\x1b[K"+format, args...)
+		_, _ = fmt.Fprintf(p.w, "\r\x1b[K"+format, args...)
 		p.next, p.shown = now.Add(interval), true
 	}
 }
@@ -50,7 +50,7 @@ func (p *Line) Show(format string, args ...any) {
 // Clear removes the line.
 func (p *Line) Clear() {
 	if p.shown {
-		fmt.Fprint(p.w, "\r\x1b[K")
+		_, _ = fmt.Fprint(p.w, "\r\x1b[K")
 		p.shown = false
 	}
 }
