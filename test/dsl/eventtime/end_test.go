@@ -294,47 +294,56 @@ func TestFinishingEmitsEveryRowOfALargeStateOnceThroughKills(t *testing.T) {
 func TestWindowsThatEndAfterThePresentFinishInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, now := newSite(t, 2, "orders"), time.Now().UnixMilli()-epoch // midnight
-		s.load(into(0, now+1, "a"), into(1, now+2, "b"))
+		s.load(into(0, now+1, "a"), into(1, now+3*minute, "b"))
 		per := func(in stream, name string, size time.Duration) stream {
-			return textsOf(in.GroupBy(name, all).Windowed(window.Tumbling(size).Grace(0)).Emit(window.OnClose).Reduce(name, pair))
+			return textsOf(in.Repartition(name).GroupByKey().Windowed(window.Tumbling(size).Grace(0)).Emit(window.OnClose).Reduce(name, pair))
 		}
 		s.mustRunTo(finishAtEnd, of(func(in stream) stream {
 			return per(per(in, "days", 24*time.Hour).Merge(per(in, "hours", time.Hour).MapValues(strings.ToUpper)), "both", time.Minute)
 		}))
-		expect(t, s.results(), fmt.Sprint("k=A&B&a&b@", now+2))
+		expect(t, s.results(), fmt.Sprint("k=A&a@", now+1), fmt.Sprint("k=B&b@", now+3*minute))
 	})
 }
 
 func TestTheLastResultsOfASlowTaskKeepTheirPlace(t *testing.T) {
+	const records = 1200 // the slow task commits in between
+	var byTime []record
+	for i := range int64(records) {
+		byTime = append(byTime, into(int32(i%2), 1000*i, fmt.Sprint(i%2, "/", i)))
+	}
+	byPartition := slices.SortedStableFunc(slices.Values(byTime), func(a, b record) int { return int(a.partition - b.partition) })
 	seconds := func(in stream) *ktable.KTable[window.Key[string], string] {
 		return in.GroupByKey().Windowed(window.Tumbling(time.Second).Grace(time.Hour)).Emit(window.OnClose).Reduce("seconds", pair)
 	}
+	slowInPartition0 := func(r processor.Record[string, string]) {
+		if strings.HasPrefix(r.Value, "0/") {
+			time.Sleep(5 * time.Millisecond) // of the bubble
+		}
+	}
 	for name, tt := range map[string]struct {
 		held func(stream) stream
-		want string
+		want []record
 	}{
-		"timers go by time": {func(in stream) stream {
+		"timers": {func(in stream) stream {
 			return textsOf(seconds(in).Suppress("held", ktable.UntilTimeLimit(time.Second)))
-		}, "a&b&c&d"},
-		"other operators go by partition": {func(in stream) stream { return textsOf(seconds(in)) }, "a&c&b&d"},
+		}, byTime},
+		"other operators": {func(in stream) stream { return textsOf(seconds(in)) }, byPartition},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := newSite(t, 2, "orders")
-				s.load(into(0, 0, "a"), into(1, 1000, "b"), into(0, 2000, "c"), into(1, 3000, "d"))
-				err := s.runTo(finishAtEnd, 2, of(func(in stream) stream {
-					slowly := tt.held(in).Peek(func(r processor.Record[string, string]) {
-						if r.Value == "a" {
-							time.Sleep(3 * time.Second) // of the bubble
-						}
-					})
-					return changesOf(slowly.GroupBy("all", all).Reduce("texts", pair))
-				}))
-				if got := s.results(); err != nil || len(got) != 4 || got[3].text != tt.want {
-					t.Errorf("the results are %v, %v, want the last to be %s", got, err, tt.want)
-				}
+		for reader := range int32(2) { // one of them has another worker than the slow task
+			t.Run(fmt.Sprint(name, ", read in partition ", reader), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := newSite(t, 2, "orders")
+					s.load(byTime...)
+					s.mustRunTo(finishAtEnd, of(func(in stream) stream {
+						grouped := tt.held(in).Peek(slowInPartition0).GroupBy("all", func(_, _ string) string { return into(reader, 0, "").key })
+						return changesOf(grouped.Reduce("latest", func(_, text string) string { return text }))
+					}))
+					if got := s.results(); !slices.EqualFunc(got, tt.want, func(e event, r record) bool { return e.text == r.text }) {
+						t.Errorf("the results are out of order: %v", got)
+					}
+				})
 			})
-		})
+		}
 	}
 }
 
