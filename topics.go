@@ -28,7 +28,7 @@ func (i *Instance) createTopics(ctx context.Context, t *processor.Topology, poli
 	nodes := plan.GraphOf(t).Nodes
 	names := plan.Written(nodes, policies)
 	for _, n := range nodes {
-		if n.Kind == plan.Source && !n.Internal && n.Topic != "" && !slices.Contains(names, n.Topic) {
+		if n.Kind == plan.Source && !n.Internal && !n.Log && n.Topic != "" && !slices.Contains(names, n.Topic) {
 			names = append(names, n.Topic)
 		}
 	}

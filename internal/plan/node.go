@@ -167,6 +167,9 @@ type Node struct {
 	// Global is true if a source feeds a global store. Every instance then reads all partitions of its topic, and runs
 	// the downstream nodes.
 	Global bool
+	// Log is true if a global source needs all records of its topic, in one order. The topic has one partition, and
+	// neither retention nor compaction. The application creates it if it is missing.
+	Log bool
 
 	// Trial is set while the node runs in a trial: see [Graph.BeginTrial].
 	Trial *Trial

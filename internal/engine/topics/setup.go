@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/sys/backoff"
 )
 
-// SetUp creates the missing internal topics and checks the existing ones.
+// SetUp creates the missing internal topics and logs, and checks the existing ones.
 func SetUp(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, replication int16) (*Survey, error) {
 	s, err := settledSurvey(ctx, c, p)
 	if err != nil {
@@ -34,10 +34,13 @@ func SetUp(ctx context.Context, c kafkaio.Cluster, p *plan.Plan, replication int
 			maps.Copy(create[len(create)-1].Configs, trimmedConfigs)
 		}
 	}
+	for _, name := range s.missingLogs {
+		create = append(create, newLog(name, replication))
+	}
 	if err := c.CreateTopics(ctx, create); err != nil {
 		return nil, err
 	}
-	for try := 0; len(s.missing) > 0; try++ { // a new topic takes a moment to reach all brokers
+	for try := 0; len(s.missing)+len(s.missingLogs) > 0; try++ { // a new topic takes a moment to reach all brokers
 		if try > 0 {
 			if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
 				return nil, err

@@ -35,13 +35,14 @@ func (f Finding) String() string {
 
 // A Survey is the result of comparing a plan's topics with the cluster.
 type Survey struct {
-	Found    map[string]kafkaio.Topic
-	Matches  plan.Matches
-	Counts   map[string]int32 // partition counts, actual or planned
-	Findings []Finding
-	missing  []plan.Internal
-	expiring []string // internal topics whose retention SetUp turns off
-	absent   bool     // a topic that the application does not create is missing
+	Found       map[string]kafkaio.Topic
+	Matches     plan.Matches
+	Counts      map[string]int32 // partition counts, actual or planned
+	Findings    []Finding
+	missing     []plan.Internal
+	missingLogs []string
+	expiring    []string // internal topics whose retention SetUp turns off
+	absent      bool     // a topic that the application does not create is missing
 }
 
 func (s *Survey) add(fatal bool, topic, format string, args ...any) {
@@ -124,15 +125,7 @@ func survey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, erro
 			s.Findings = append(s.Findings, Finding{Topic: expr, Pattern: true, Problem: "matches no topic yet: matching topics are read once they are created"})
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(external)) {
-		t, ok := s.Found[name]
-		if !ok {
-			s.absent = true
-			s.add(true, name, "does not exist: it is a source topic, so create it before the application is started")
-			continue
-		}
-		s.Counts[name] = t.Partitions
-	}
+	s.checkSources(p, slices.Sorted(maps.Keys(external)))
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
 		if _, ok := s.Found[name]; !ok && chosen[name] {
 			s.absent = true
@@ -150,7 +143,27 @@ func survey(ctx context.Context, c kafkaio.Cluster, p *plan.Plan) (*Survey, erro
 	if err := s.checkGlobals(ctx, c, p); err != nil {
 		return nil, err
 	}
+	if err := s.checkLogs(ctx, c, p); err != nil {
+		return nil, err
+	}
 	return s, s.checkInternals(ctx, c, internals)
+}
+
+// checkSources notes the partition counts of the source topics, and finds the missing ones.
+func (s *Survey) checkSources(p *plan.Plan, names []string) {
+	for _, name := range names {
+		t, ok := s.Found[name]
+		switch {
+		case ok:
+			s.Counts[name] = t.Partitions
+		case slices.Contains(logs(p), name):
+			s.missingLogs = append(s.missingLogs, name)
+			s.add(false, name, "does not exist: it is created with 1 partition when the application starts")
+		default:
+			s.absent = true
+			s.add(true, name, "does not exist: it is a source topic, so create it before the application is started")
+		}
+	}
 }
 
 // checkInternals finds the internal topics that are missing or do not match the plan.
