@@ -52,7 +52,9 @@ func (c *compiler[T]) checkStages(stages []stage[T]) {
 		case s.not && s.optional:
 			c.fail("stage %q: a negation cannot be optional", s.name)
 		case s.until.isSet() && s.most != 0:
-			c.fail("stage %q: Until needs a repetition without an upper limit, such as OneOrMore", s.name)
+			c.fail("stage %q: Until needs a repetition without an upper limit, such as OneOrMore; to forbid events between repetitions, use Without", s.name)
+		case s.without != nil && s.most == 1:
+			c.fail("stage %q: Without needs a repetition; to forbid events between two stages, use NotFollowedBy", s.name)
 		case s.greedy && s.among != nil && !c.preferred:
 			c.fail("a group cannot be greedy")
 		case s.greedy && !repeats:

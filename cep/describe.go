@@ -115,6 +115,10 @@ func (s *stage[T]) modifiers() string {
 		b.WriteString(" combinations")
 	default: // relaxed needs no word
 	}
+	if s.without != nil {
+		name := strings.TrimPrefix(s.name+".without", ".")
+		b.WriteString(" without " + s.without.text(name, name))
+	}
 	if s.until.isSet() {
 		b.WriteString(" until " + s.until.text(strings.TrimPrefix(s.name+".until", "."), strings.TrimPrefix(s.name+".until-seen", ".")))
 	}

@@ -289,7 +289,9 @@ func (v *vector) judge(t *testing.T, p Pattern[vEvent], matches []vMatch) {
 	}
 }
 
-func (v *vector) run(t *testing.T) {
+// whole builds the pattern of a vector.
+func (v *vector) whole(t *testing.T) Pattern[vEvent] {
+	t.Helper()
 	p := pattern(t, v.Pattern.Stages)
 	if v.Pattern.Within > 0 {
 		p = p.Within(time.Duration(v.Pattern.Within) * time.Millisecond)
@@ -301,7 +303,12 @@ func (v *vector) run(t *testing.T) {
 	if v.Pattern.Skip.Throw {
 		s = s.OrFail()
 	}
-	m, err := compile("p", p.Unbounded().AfterMatch(s))
+	return p.Unbounded().AfterMatch(s)
+}
+
+func (v *vector) run(t *testing.T) {
+	p := v.whole(t)
+	m, err := compile("p", p)
 	if v.Error != nil && v.Error.At == "pattern build/compile" {
 		if err == nil {
 			t.Errorf("the pattern is taken, want %s", v.Error.Message)
@@ -322,9 +329,14 @@ func (v *vector) run(t *testing.T) {
 	if diff := difference(v.Matches, matches, true); diff != "" {
 		t.Errorf("matches:\n%s", diff)
 	}
+	v.compareTimeouts(t, v.Timeouts, timeouts)
+}
+
+func (v *vector) compareTimeouts(t *testing.T, want, timeouts []vMatch) {
+	t.Helper()
 	for _, s := range v.Pattern.Stages {
 		if s.Within > 0 { // Flink notices it with the next event only
-			for _, all := range [][]vMatch{v.Timeouts, timeouts} {
+			for _, all := range [][]vMatch{want, timeouts} {
 				for i := range all {
 					all[i].TS, all[i].Step = 0, 0
 				}
@@ -332,7 +344,7 @@ func (v *vector) run(t *testing.T) {
 			break
 		}
 	}
-	if diff := difference(v.Timeouts, timeouts, false); diff != "" {
+	if diff := difference(want, timeouts, false); diff != "" {
 		t.Errorf("timeouts:\n%s", diff)
 	}
 }
@@ -355,7 +367,7 @@ func replay(m *machine[vEvent], v *vector) (matches, timeouts []vMatch, err erro
 			note := func(p partials[vEvent], err error) error {
 				all[key] = p
 				for _, r := range s.results {
-					if found := shown(m, key, r, i); r.expired {
+					if found := shown(key, r, i); r.expired {
 						timeouts = append(timeouts, found)
 					} else {
 						matches = append(matches, found)
@@ -383,7 +395,7 @@ func replay(m *machine[vEvent], v *vector) (matches, timeouts []vMatch, err erro
 }
 
 // shown is a result as the vectors have it.
-func shown(m *machine[vEvent], key string, r result[vEvent], step int) vMatch {
+func shown(key string, r result[vEvent], step int) vMatch {
 	v := vMatch{Match: map[string][]string{}, Key: key, TS: r.time, Step: step}
 	for stage, e := range (Match[vEvent]{r.names, r.node}).All() {
 		v.Match[stage] = append(v.Match[stage], e.ID)

@@ -30,6 +30,7 @@ type machine[T any] struct {
 	looksBack bool // some condition reads the match
 
 	fingerprint uint64 // a hash of everything that gives a stored partial match its meaning
+	source      string // for a rule, the text of its [rulebook.Source]
 }
 
 type nfaState struct {
@@ -189,13 +190,7 @@ func (w *edge) forbid(how contiguity, cond int32) {
 // repeated compiles all repetitions of a stage.
 func (c *compiler[T]) repeated(s *stage[T], from []exit) []exit {
 	var skip, out []exit
-	conds := conditions{where: -1, until: -1}
-	if s.among == nil {
-		conds.where = c.condition(s.where)
-	}
-	if s.until.isSet() {
-		conds.until = c.condition(s.until)
-	}
+	conds := c.conditionsOf(s)
 	least := max(s.least, 1)
 	if s.canMiss() {
 		skip = from
@@ -224,12 +219,12 @@ func (c *compiler[T]) repeated(s *stage[T], from []exit) []exit {
 		c.rank(in)
 		edges := c.states[in].edges
 		for _, x := range at {
-			c.enter(x, edges, how, gap, conds.until, s.among != nil, i > 1)
+			c.enter(x, edges, how, gap, conds, s.among != nil, i > 1)
 		}
 		round := s.most == 0 && i == least // the last unrolled repetition loops
 		if round {
 			for _, x := range ranked(ends, more) {
-				c.enter(x, edges, s.inner, s.repeatGap, conds.until, s.among != nil, true)
+				c.enter(x, edges, s.inner, s.repeatGap, conds, s.among != nil, true)
 			}
 		}
 		if i >= least {
@@ -288,7 +283,21 @@ func (s *stage[T]) isEmpty() bool {
 }
 
 // conditions holds the numbers of a stage's conditions, or -1 for none.
-type conditions struct{ where, until int32 }
+type conditions struct{ where, until, without int32 }
+
+func (c *compiler[T]) conditionsOf(s *stage[T]) conditions {
+	conds := conditions{where: -1, until: -1, without: -1}
+	if s.among == nil {
+		conds.where = c.condition(s.where)
+	}
+	if s.until.isSet() {
+		conds.until = c.condition(s.until)
+	}
+	if s.without != nil {
+		conds.without = c.condition(*s.without)
+	}
+	return conds
+}
 
 // leave returns the exits of a stage. For a greedy stage with Until, it also adds the marker of a [greedyGuard].
 func (c *compiler[T]) leave(s *stage[T], conds conditions, ends []exit) []exit {
@@ -305,7 +314,10 @@ func (c *compiler[T]) leave(s *stage[T], conds conditions, ends []exit) []exit {
 }
 
 // enter connects the exit x to one repetition of a stage, by copying the repetition's entering edges to the state of x.
-func (c *compiler[T]) enter(x exit, edges []edge, how contiguity, gap time.Duration, until int32, group, again bool) {
+func (c *compiler[T]) enter(x exit, edges []edge, how contiguity, gap time.Duration, conds conditions, group, again bool) {
+	if again && conds.without >= 0 {
+		x.forbid(relaxed, conds.without)
+	}
 	if group && again {
 		c.groups++
 	}
@@ -327,7 +339,7 @@ func (c *compiler[T]) enter(x exit, edges []edge, how contiguity, gap time.Durat
 		w.next = join(x.next, w.next)
 		w.greedy = append(slices.Clip(x.greedy), w.greedy...)
 		w.until = join(x.until, w.until)
-		if until >= 0 {
+		if until := conds.until; until >= 0 {
 			if again {
 				w.until = join(w.until, []int32{until})
 			} else {

@@ -3,8 +3,10 @@
 package cep
 
 import (
+	"cmp"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -18,10 +20,33 @@ type Match[T any] struct {
 type names struct {
 	pattern string
 	stages  []string
+
+	position       int   // of a fixed pattern among those of its detection
+	version, since int64 // of a rule
 }
 
-// Pattern returns the name of the pattern: its key in [Patterns], or the name that was passed to [Detect].
+// compare orders the patterns of a detection. The results of one event are emitted in this order.
+func (n *names) compare(other *names) int {
+	if n.position != other.position {
+		return n.position - other.position
+	}
+	return cmp.Or(strings.Compare(n.pattern, other.pattern), cmp.Compare(n.version, other.version))
+}
+
+// Pattern returns the name of the pattern: its key in [Patterns], the name that was passed to [Detect], or the name of
+// a rule of [DetectFrom].
 func (m Match[T]) Pattern() string { return m.names.pattern }
+
+// Version returns the version of the rule that has matched, or 0 for a fixed pattern.
+func (m Match[T]) Version() int64 { return m.names.version }
+
+// Since returns the time from which the version of the rule holds, or the zero time for a fixed pattern.
+func (m Match[T]) Since() time.Time {
+	if m.names.version == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(m.names.since).UTC()
+}
 
 // First returns the first event of a stage. ok is false if the stage has none.
 func (m Match[T]) First(stage string) (event T, ok bool) {

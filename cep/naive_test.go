@@ -185,6 +185,9 @@ func once(s stage[vEvent], i int, path string, room int) []line {
 		if ms := gap.Milliseconds(); ms > 0 && (l.wants[0].gap == 0 || ms < l.wants[0].gap) {
 			l.wants[0].gap = ms
 		}
+		if s.without != nil && i > 1 {
+			l.wants[0].never = append(slices.Clip(l.wants[0].never), *s.without)
+		}
 		if !s.until.isSet() {
 			continue
 		}
@@ -432,6 +435,9 @@ func (r *random) stages(depth, most int) []stage[vEvent] {
 		}
 		if r.IntN(8) == 0 {
 			s.repeatGap = 3 * time.Millisecond
+		}
+		if s.most != 1 && r.IntN(4) == 0 {
+			s.without = new(when(r.where()))
 		}
 		all = append(all, s)
 	}

@@ -5,15 +5,17 @@ package cep
 import (
 	"fmt"
 	"math"
+
+	"github.com/millrace/millrace/internal/dsl/rulebook"
 )
 
 // partials holds the partial matches of one pattern and key. A matcher does not modify the partials that it receives.
 // It builds new ones, and holds them until its next call.
 type partials[T any] struct {
-	pattern int32
-	open    []partial[T]  // a heap, ordered by first event; includes the empty match, from which new ones start
-	done    []complete[T] // a heap of complete matches, held back while a partial match has an earlier start
-	next    int64         // the number of the next event
+	of   *machine[T]
+	open []partial[T]  // a heap, ordered by first event; includes the empty match, from which new ones start
+	done []complete[T] // a heap of complete matches, held back while a partial match has an earlier start
+	next int64         // the number of the next event
 }
 
 // isNothing reports whether p holds at most the empty match.
@@ -39,8 +41,16 @@ type node[T any] struct {
 	before *node[T]
 	stage  int32
 	id     int32 // set only during encoding
+	bytes  int32 // of this node and its predecessors, for rules: see [nodeBytes]
 	mark
 	event T
+}
+
+func (n *node[T]) size() int32 {
+	if n == nil {
+		return 0
+	}
+	return n.bytes
 }
 
 // A complete is a complete match. It may have to wait for partial matches that started earlier.
@@ -62,12 +72,15 @@ type result[T any] struct {
 type matcher[T any] struct {
 	*machine[T]
 	cache    *testCache[T]
-	tests    [][]int32   // for each condition, the numbers of its functions that read only the event
-	draining bool        // no new matches start
-	results  []result[T] // of the last call
-	soonest  int64       // the earliest timeout of the partial matches that the last call created
-	limit    int         // the most partial matches, or 0 for no limit
-	dropped  int         // the partial matches that the last call dropped for the limit
+	tests    [][]int32                // for each condition, the numbers of its functions that read only the event
+	seen     []func(T, Match[T]) bool // for each condition, its function that reads the match, or nil
+	tally    *rulebook.Tally          // nil for a fixed pattern
+	round    int64                    // the last round of its [matcherSet] in which it was used
+	draining bool                     // no new matches start
+	results  []result[T]              // of the last call
+	soonest  int64                    // the earliest timeout of the partial matches that the last call created
+	limit    int                      // the most partial matches, or 0 for no limit
+	dropped  int                      // the partial matches that the last call dropped for the limit
 	free     freeList[partials[T]]
 
 	// The state of the current call.
@@ -79,6 +92,7 @@ type matcher[T any] struct {
 func newMatcher[T any](m *machine[T], l *testCache[T]) *matcher[T] {
 	s := &matcher[T]{machine: m, cache: l, tests: make([][]int32, len(m.conds))}
 	for i := range m.conds {
+		s.seen = append(s.seen, m.conds[i].seen)
 		for _, t := range m.conds[i].alone {
 			s.tests[i] = append(s.tests[i], l.number(t))
 		}
@@ -143,7 +157,7 @@ func (s *matcher[T]) begin(p *partials[T]) {
 	if free.open == nil {
 		free.open = make([]partial[T], 0, 2) // the empty match and one started match
 	}
-	s.partials = partials[T]{pattern: p.pattern, open: free.open[:0], done: append(free.done[:0], p.done...), next: p.next}
+	s.partials = partials[T]{of: s.machine, open: free.open[:0], done: append(free.done[:0], p.done...), next: p.next}
 	s.results, s.found, s.soonest, s.dropped = s.results[:0], s.found[:0], math.MaxInt64, 0
 }
 
@@ -159,9 +173,6 @@ func (s *matcher[T]) recycle(p partials[T]) {
 
 // begins reports whether a match can start with the event.
 func (s *matcher[T]) begins() bool {
-	if s.draining {
-		return false
-	}
 	for i := range s.states[0].edges {
 		if s.meets(s.states[s.states[0].edges[i].to].cond, nil) {
 			return true
@@ -276,7 +287,7 @@ func (s *matcher[T]) wait(p *partial[T], edges uint64) {
 // reach appends the current event to the match whose last node is n, and moves that match to the given state.
 func (s *matcher[T]) reach(n *node[T], begin mark, to int32) {
 	p := &s.states[to]
-	n = &node[T]{before: n, stage: p.stage, mark: s.at, event: s.cache.event}
+	n = s.extend(n, p.stage)
 	if len(p.edges) > 0 {
 		s.open = push(s.open, partial[T]{state: to, edges: 1<<len(p.edges) - 1, begin: begin, node: n})
 		if s.within > 0 {
@@ -291,6 +302,11 @@ func (s *matcher[T]) reach(n *node[T], begin mark, to int32) {
 	}
 }
 
+// extend returns a node for the current event, which follows n.
+func (s *matcher[T]) extend(n *node[T], stage int32) *node[T] {
+	return &node[T]{before: n, stage: stage, bytes: n.size() + s.cache.eventSize(), mark: s.at, event: s.cache.event}
+}
+
 // meets reports whether the event meets a condition, for a partial match that ends with n.
 func (s *matcher[T]) meets(cond int32, n *node[T]) bool {
 	if cond < 0 {
@@ -299,7 +315,7 @@ func (s *matcher[T]) meets(cond int32, n *node[T]) bool {
 	if !s.cache.meets(s.tests[cond]) {
 		return false
 	}
-	seen := s.conds[cond].seen
+	seen := s.seen[cond]
 	return seen == nil || seen(s.cache.event, Match[T]{&s.names, n})
 }
 

@@ -42,6 +42,7 @@ type stage[T any] struct {
 	optional    bool
 	greedy      bool
 	until       condition[T]
+	without     *condition[T] // what no event between two repetitions may meet, or nil
 	gap         time.Duration // the time limit since the previous event, or 0
 	repeatGap   time.Duration // the time limit between repetitions, or 0
 }
@@ -174,6 +175,12 @@ func (p Pattern[T]) Consecutive() Pattern[T] {
 // its own, so the number of matches doubles with each event.
 func (p Pattern[T]) Combinations() Pattern[T] {
 	return p.last(func(s *stage[T]) { s.inner = free })
+}
+
+// Without requires that no event between two repetitions of the stage meets the condition: "three cancellations, and no
+// completed trip between them" is Times(3).Without(completed). Default: any event may be skipped.
+func (p Pattern[T]) Without(where func(T) bool) Pattern[T] {
+	return p.last(func(s *stage[T]) { s.without = new(when(where)) })
 }
 
 // Until ends the repetitions of the stage before the first event that meets the condition.

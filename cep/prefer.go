@@ -118,7 +118,7 @@ func (s *matcher[T]) waitPreferred(p *partial[T], edges uint64) {
 // It reports whether the match is now complete.
 func (s *matcher[T]) reachPreferred(n *node[T], begin mark, to int32) bool {
 	place := &s.states[to]
-	p := partial[T]{state: to, begin: begin, node: &node[T]{before: n, stage: place.stage, mark: s.at, event: s.cache.event}}
+	p := partial[T]{state: to, begin: begin, node: s.extend(n, place.stage)}
 	ends := slices.IndexFunc(place.edges, func(w edge) bool { return w.to == toDone })
 	if ends < 0 {
 		p.edges = 1<<len(place.edges) - 1

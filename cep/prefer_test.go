@@ -133,6 +133,9 @@ func (s *search) repeat(st *stage[vEvent], n int, e entry, last int, path string
 		if ms := gap.Milliseconds(); ms > 0 && (e.gap == 0 || ms < e.gap) {
 			e.gap = ms
 		}
+		if st.without != nil && n > 0 {
+			e.never = append(slices.Clip(e.never), *st.without)
+		}
 		if st.until.isSet() {
 			if n == 0 {
 				e.taken = append(slices.Clip(e.taken), st.until)

@@ -3,12 +3,11 @@
 package cep
 
 import (
-	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/dsl/rowcodec"
 	"github.com/millrace/millrace/internal/statestore"
@@ -47,13 +46,12 @@ type rowKey[K any] struct {
 
 // A row is the value of a key row or an early row. The value of a timer row is nil.
 type row[T any] struct {
-	partials[T]                    // key row: the partial matches of the first pattern
-	others      []partials[T]      // key row: those of the other patterns that have any, in order
-	timer       int64              // key row: the time of its timer, or 0
-	last        int64              // key row: the time of the last event
-	origin      origin             // key row: the origin of the last event
-	event       *T                 // early row; nil in a key row
-	headers     []processor.Header // early row
+	patterns []partials[T]      // key row: the partial matches of the patterns that have any
+	timer    int64              // key row: the time of its timer, or 0
+	last     int64              // key row: the time of the last event
+	origin   origin             // key row: the origin of the last event
+	event    *T                 // early row; nil in a key row
+	headers  []processor.Header // early row
 }
 
 func rowKeys[K any](keys serde.Serde[K]) serde.Serde[rowKey[K]] {
@@ -90,85 +88,88 @@ func rowKeys[K any](keys serde.Serde[K]) serde.Serde[rowKey[K]] {
 	}
 }
 
-// rowValues returns the serde of the rows' values. Decoding rejects the partial matches of unknown patterns, or drops
-// them if drop is true.
-func rowValues[T any](events serde.Serde[T], patterns []*machine[T], name string, drop bool) serde.Serde[*row[T]] {
+// rowValues returns the serde of the values in the named store.
+func rowValues[T any](events serde.Serde[T], patterns *patternSource[T], name string) serde.Serde[*row[T]] {
 	return serde.Serde[*row[T]]{
-		Name: fmt.Sprintf("pattern(%s)", events.Name),
-		Append: func(dst []byte, r *row[T]) ([]byte, error) {
-			switch {
-			case r == nil:
-				return append(dst, timerRow), nil
-			case r.event != nil && len(r.headers) > 0:
-				return events.Append(rowcodec.AppendHeaders(append(dst, earlyWithHeaders), r.headers), *r.event)
-			case r.event != nil:
-				return events.Append(append(dst, earlyRow), *r.event)
-			}
-			dst = append(dst, keyRow)
-			dst = ints(dst, r.timer, r.last, int64(r.origin))
-			var err error
-			if !r.isNothing() {
-				if dst, err = r.encode(dst, events, patterns); err != nil {
-					return dst, err
-				}
-			}
-			for i := range r.others {
-				if dst, err = r.others[i].encode(dst, events, patterns); err != nil {
-					return dst, err
-				}
-			}
-			return dst, nil
-		},
+		Name:   fmt.Sprintf("%s(%s)", patterns.format(), events.Name),
+		Append: func(dst []byte, r *row[T]) ([]byte, error) { return r.encode(dst, events) },
 		Decode: func(src []byte) (*row[T], error) {
-			if len(src) == 0 {
-				return nil, errDamaged
+			r, err := decodeRow(src, events, patterns)
+			if errors.Is(err, errChanged) {
+				err = fmt.Errorf("store %q has %w", name, err)
 			}
-			kind, src := src[0], src[1:]
-			switch kind {
-			case timerRow:
-				return nil, nil //nolint:nilnil // a timer row has no values
-			case earlyRow:
-				event, err := events.Decode(src)
-				return &row[T]{event: &event}, err
-			case earlyWithHeaders:
-				in := rowcodec.Reader{Rest: src, Damaged: errDamaged}
-				headers := in.Headers()
-				if in.Err != nil {
-					return nil, in.Err
-				}
-				event, err := events.Decode(in.Rest)
-				return &row[T]{event: &event, headers: headers}, err
-			case keyRow:
-			default:
-				return nil, errDamaged
-			}
-			r := &row[T]{}
-			in := rowcodec.Reader{Rest: src, Damaged: errDamaged}
-			r.timer, r.last, r.origin = in.Varint(), in.Varint(), origin(in.Varint())
-			for len(in.Rest) > 0 {
-				p, known, err := decode(&in, events, patterns)
-				switch {
-				case err != nil:
-					return r, err
-				case !known && !drop:
-					return r, fmt.Errorf("store %q has partial matches of a pattern that was changed or removed: finish "+
-						"them with cep.Drain, discard them with cep.DropChanged, or give the detection another name", name)
-				case !known:
-				case p.pattern == 0:
-					r.partials = p
-				default:
-					r.others = append(r.others, p)
-				}
-			}
-			slices.SortFunc(r.others, func(a, b partials[T]) int { return cmp.Compare(a.pattern, b.pattern) })
-			return r, in.Err
+			return r, err
 		},
 	}
 }
 
+func (r *row[T]) encode(dst []byte, events serde.Serde[T]) (_ []byte, err error) {
+	switch {
+	case r == nil:
+		return append(dst, timerRow), nil
+	case r.event != nil && len(r.headers) > 0:
+		return events.Append(rowcodec.AppendHeaders(append(dst, earlyWithHeaders), r.headers), *r.event)
+	case r.event != nil:
+		return events.Append(append(dst, earlyRow), *r.event)
+	}
+	dst = ints(append(dst, keyRow), r.timer, r.last, int64(r.origin))
+	for i := 0; i < len(r.patterns) && err == nil; i++ {
+		dst, err = r.patterns[i].encode(dst, events)
+	}
+	return dst, err
+}
+
+func decodeRow[T any](src []byte, events serde.Serde[T], patterns *patternSource[T]) (*row[T], error) {
+	if len(src) == 0 {
+		return nil, errDamaged
+	}
+	r, in := &row[T]{}, rowcodec.Reader{Rest: src[1:], Damaged: errDamaged}
+	switch src[0] {
+	case timerRow:
+		return nil, nil //nolint:nilnil // a timer row has no values
+	case earlyWithHeaders:
+		if r.headers = in.Headers(); in.Err != nil {
+			return nil, in.Err
+		}
+		fallthrough
+	case earlyRow:
+		event, err := events.Decode(in.Rest)
+		r.event = &event
+		return r, err
+	case keyRow:
+		r.timer, r.last, r.origin = in.Varint(), in.Varint(), origin(in.Varint())
+		return r, r.decodePatterns(&in, events, patterns)
+	}
+	return nil, errDamaged
+}
+
+// decodePatterns reads the partial matches of all patterns. It skips those that the source discards.
+func (r *row[T]) decodePatterns(in *rowcodec.Reader, events serde.Serde[T], patterns *patternSource[T]) error {
+	for len(in.Rest) > 0 {
+		head := in.Next(12)
+		if in.Err != nil {
+			break
+		}
+		body := rowcodec.Reader{Rest: in.Next(uint64(binary.BigEndian.Uint32(head[8:]))), Damaged: errDamaged}
+		if in.Err != nil {
+			break
+		}
+		m, err := patterns.find(binary.BigEndian.Uint64(head), &body)
+		if m != nil {
+			r.patterns = append(r.patterns, partials[T]{of: m})
+			err = r.patterns[len(r.patterns)-1].decode(&body, events)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return in.Err
+}
+
 var errDamaged = fmt.Errorf("partial matches: %w", statestore.ErrDamaged)
 
-// encode appends the pattern's fingerprint (8 bytes), the length of the rest (4 bytes), and then these varints:
+// encode appends the pattern's fingerprint (8 bytes), the length of the rest (4 bytes), for a rule the length and text
+// of its source, and then these varints:
 //
 //	number of the next event
 //	count of nodes             for each: predecessor+1, stage, event number, time, length of the event, event
@@ -176,10 +177,13 @@ var errDamaged = fmt.Errorf("partial matches: %w", statestore.ErrDamaged)
 //	count of complete matches  for each: number and time of the first event, time of completion, last node+1
 //
 // A node is written after its predecessor.
-func (p *partials[T]) encode(dst []byte, events serde.Serde[T], patterns []*machine[T]) ([]byte, error) {
-	dst = binary.BigEndian.AppendUint64(dst, patterns[p.pattern].fingerprint)
+func (p *partials[T]) encode(dst []byte, events serde.Serde[T]) ([]byte, error) {
+	dst = binary.BigEndian.AppendUint64(dst, p.of.fingerprint)
 	begin := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
+	if source := p.of.source; source != "" {
+		dst = append(binary.AppendUvarint(dst, uint64(len(source))), source...)
+	}
 	nodes := make([]*node[T], 0, usualNodes)
 	for i := range p.open {
 		nodes = numberNodes(nodes, p.open[i].node)
@@ -246,23 +250,7 @@ func ints(dst []byte, all ...int64) []byte {
 	return dst
 }
 
-// decode reads the output of encode. It skips the partial matches of an unknown pattern.
-func decode[T any](in *rowcodec.Reader, events serde.Serde[T], patterns []*machine[T]) (p partials[T], known bool, err error) {
-	head := in.Next(12)
-	if in.Err != nil {
-		return p, false, in.Err
-	}
-	body := rowcodec.Reader{Rest: in.Next(uint64(binary.BigEndian.Uint32(head[8:]))), Damaged: errDamaged}
-	by := binary.BigEndian.Uint64(head)
-	i := slices.IndexFunc(patterns, func(m *machine[T]) bool { return m.fingerprint == by })
-	if i < 0 || in.Err != nil {
-		return p, false, in.Err
-	}
-	p.pattern = int32(i)
-	return p, true, p.decode(&body, events, patterns[i])
-}
-
-func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T], m *machine[T]) error {
+func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T]) error {
 	p.next = in.Varint()
 	nodes := make([]node[T], in.Below(len(in.Rest)/5+1)) // each has at least 5 numbers
 	at := func(id int) *node[T] {
@@ -273,12 +261,13 @@ func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T], m *mach
 	}
 	for i := range nodes {
 		n := &nodes[i]
-		n.before, n.stage = at(in.Below(i+1)), int32(in.Below(len(m.stages)))
+		n.before, n.stage = at(in.Below(i+1)), int32(in.Below(len(p.of.stages)))
 		n.number, n.time = in.Varint(), in.Varint()
 		event := in.Next(uint64(in.Varint()))
 		if in.Err != nil {
 			return in.Err
 		}
+		n.bytes = n.before.size() + nodeBytes(len(event))
 		var err error
 		if n.event, err = events.Decode(event); err != nil {
 			return err
@@ -287,7 +276,7 @@ func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T], m *mach
 	p.open = make([]partial[T], in.Below(len(in.Rest)/5+1))
 	for i := range p.open {
 		o := &p.open[i]
-		o.state, o.edges = int32(in.Below(len(m.states))), uint64(in.Varint())
+		o.state, o.edges = int32(in.Below(len(p.of.states))), uint64(in.Varint())
 		o.begin = mark{in.Varint(), in.Varint()}
 		o.node = at(in.Below(len(nodes) + 1))
 	}
@@ -303,13 +292,4 @@ func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T], m *mach
 		in.Fail()
 	}
 	return in.Err
-}
-
-// stamps lists the names and fingerprints of the patterns whose rows can be read, for the description of the store.
-func stamps[T any](patterns []*machine[T]) string {
-	var all []string
-	for _, m := range patterns {
-		all = append(all, fmt.Sprintf("pattern %q #%016x", m.pattern, m.fingerprint))
-	}
-	return strings.Join(all, ";")
 }

@@ -13,11 +13,15 @@ import (
 
 var packedEvents, _ = serde.For[vEvent]()
 
+func fixedSource(m *machine[vEvent], drop bool) *patternSource[vEvent] {
+	return &patternSource[vEvent]{fixed: []*machine[vEvent]{m}, drop: drop}
+}
+
 // writeAndRead encodes a key's row and decodes it.
 func writeAndRead(t *testing.T, m *machine[vEvent], p partials[vEvent]) partials[vEvent] {
 	t.Helper()
-	s := rowValues(packedEvents, []*machine[vEvent]{m}, "test", false)
-	b, err := s.Append(nil, &row[vEvent]{timer: 7, partials: p})
+	s := rowValues(packedEvents, fixedSource(m, false), "test")
+	b, err := s.Append(nil, &row[vEvent]{timer: 7, patterns: []partials[vEvent]{p}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +33,7 @@ func writeAndRead(t *testing.T, m *machine[vEvent], p partials[vEvent]) partials
 	if err != nil || !bytes.Equal(b, again) {
 		t.Fatalf("written again it is other bytes, %v", err)
 	}
-	return r.partials
+	return r.patterns[0]
 }
 
 // Partial matches that are written and read between two events go on as if they had stayed.
@@ -69,15 +73,15 @@ func TestPartialMatchesOfAnotherPatternAreRefusedOrDropped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := rowValues(packedEvents, []*machine[vEvent]{old}, "test", false).Append(nil, &row[vEvent]{partials: state})
+	b, err := rowValues(packedEvents, fixedSource(old, false), "test").Append(nil, &row[vEvent]{patterns: []partials[vEvent]{state}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := rowValues(packedEvents, []*machine[vEvent]{changed}, "test", false).Decode(b); err == nil {
+	if _, err := rowValues(packedEvents, fixedSource(changed, false), "test").Decode(b); err == nil {
 		t.Error("partial matches of another pattern are taken")
 	}
-	if r, err := rowValues(packedEvents, []*machine[vEvent]{changed}, "test", true).Decode(b); err != nil || len(r.open) > 0 {
-		t.Errorf("%d partial matches are left, %v", len(r.open), err)
+	if r, err := rowValues(packedEvents, fixedSource(changed, true), "test").Decode(b); err != nil || len(r.patterns) > 0 {
+		t.Errorf("%d partial matches are left, %v", len(r.patterns), err)
 	}
 }
 
@@ -87,13 +91,13 @@ func FuzzRowValues(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	s := rowValues(packedEvents, []*machine[vEvent]{m}, "test", false)
+	s := rowValues(packedEvents, fixedSource(m, false), "test")
 	step, state := newMatcher(m, &testCache[vEvent]{}), partials[vEvent]{}
 	for i, kind := range []string{"a", "a", "b", "a"} {
 		if state, err = takes(step, state, vEvent{Kind: kind}, int64(i)); err != nil {
 			f.Fatal(err)
 		}
-		b, err := s.Append(nil, &row[vEvent]{partials: state})
+		b, err := s.Append(nil, &row[vEvent]{patterns: []partials[vEvent]{state}})
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -101,13 +105,13 @@ func FuzzRowValues(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := s.Decode(b)
-		if err != nil || r == nil || r.event != nil {
+		if err != nil || r == nil || len(r.patterns) == 0 {
 			return
 		}
 		if _, err := s.Append(nil, r); err != nil {
 			t.Errorf("what was read cannot be written: %v", err)
 		}
-		next, err := takes(newMatcher(m, &testCache[vEvent]{}), r.partials, vEvent{Kind: "b"}, r.last)
+		next, err := takes(newMatcher(m, &testCache[vEvent]{}), r.patterns[0], vEvent{Kind: "b"}, r.last)
 		if err == nil && len(next.open) == 0 {
 			t.Error("nothing begins any more")
 		}

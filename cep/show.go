@@ -16,6 +16,7 @@ import (
 // A shownMatch is a partial match as queries show it.
 type shownMatch struct {
 	Pattern string       `json:"pattern"`
+	Version int64        `json:"version,omitzero"`
 	Events  []shownEvent `json:"events"`
 }
 
@@ -28,6 +29,7 @@ type shownEvent struct {
 // A tracedMatch is a match as a trace shows it.
 type tracedMatch struct {
 	Pattern  string        `json:"pattern"`
+	Version  int64         `json:"version,omitzero"`
 	TimedOut bool          `json:"timedOut,omitzero"`
 	Events   []tracedEvent `json:"events"`
 }
@@ -45,10 +47,10 @@ func (m tracedMatch) inOrder() tracedMatch {
 }
 
 // showRows defines how queries display a detection's store: the partial matches of each key.
-func showRows[T any](keys serdecore.Text, events serde.Serde[T], rows serde.Serde[*row[T]], patterns []*machine[T]) *plan.Shown {
+func showRows[T any](keys serdecore.Text, events serde.Serde[T], rows serde.Serde[*row[T]]) *plan.Shown {
 	text := serdeconv.Text(events)
 	show := func(n *node[T], of *names) (m shownMatch, err error) {
-		for m.Pattern = of.pattern; n != nil && err == nil; n = n.before {
+		for m.Pattern, m.Version = of.pattern, of.version; n != nil && err == nil; n = n.before {
 			e := shownEvent{Stage: of.stages[n.stage], Timestamp: n.time}
 			var b []byte
 			if b, err = events.Encode(n.event); err == nil {
@@ -65,9 +67,9 @@ func showRows[T any](keys serdecore.Text, events serde.Serde[T], rows serde.Serd
 			return jsontext.Value("null"), err
 		}
 		var all []shownMatch
-		for _, p := range append(r.others, r.partials) {
+		for _, p := range r.patterns {
 			for _, n := range p.lastEvents() {
-				m, err := show(n, &patterns[p.pattern].names)
+				m, err := show(n, &p.of.names)
 				if err != nil {
 					return nil, err
 				}

@@ -45,6 +45,7 @@ func IfSeen[T any](where func(event T, m Match[T]) bool) Condition[T] {
 //	{3} {2,4} {2,} + *    Times, Between, AtLeast, OneOrMore, AtLeast(0)
 //	? optional            Optional; use the word after a repetition
 //	greedy consecutive combinations
+//	without c             Without
 //	until c               Until, UntilSeen
 //	gap 5s                WithinPrevious
 //	repeats 5s            WithinRepeats
@@ -59,18 +60,22 @@ func IfSeen[T any](where func(event T, m Match[T]) bool) Condition[T] {
 //
 // A syntax error shows its position in the text.
 func Parse[T any](text string, conditions Conditions[T]) (Pattern[T], error) {
+	pattern, err := parse(text, conditions)
+	if err != nil {
+		return Pattern[T]{}, err
+	}
+	if _, err := compile("", pattern); err != nil {
+		return Pattern[T]{}, fmt.Errorf("pattern %q: %w", text, err)
+	}
+	return pattern, nil
+}
+
+// parse is Parse without the checks of the compiler.
+func parse[T any](text string, conditions Conditions[T]) (Pattern[T], error) {
 	p := &parser[T]{text: text, conditions: conditions}
 	p.scan()
 	pattern := p.whole()
-	if p.err == nil {
-		if _, err := compile("", pattern); err != nil {
-			p.err = fmt.Errorf("pattern %q: %w", text, err)
-		}
-	}
-	if p.err != nil {
-		return Pattern[T]{}, p.err
-	}
-	return pattern, nil
+	return pattern, p.err
 }
 
 // A parser holds the current token. After an error, it behaves as if the text had ended.
@@ -297,10 +302,15 @@ func (p *parser[T]) event() (name string, where condition[T]) {
 	} else {
 		where = p.conditionAt(at, name)
 	}
+	return name, p.conjunction(where)
+}
+
+// conjunction reads the conditions that follow c, each after an ampersand.
+func (p *parser[T]) conjunction(c condition[T]) condition[T] {
 	for p.is("&") {
-		where = both(where, p.condition())
+		c = both(c, p.condition())
 	}
-	return name, where
+	return c
 }
 
 // both returns the conjunction of a and b.
@@ -383,10 +393,9 @@ func (p *parser[T]) repetitions(s *stage[T]) {
 		case p.is("combinations"):
 			s.inner = free
 		case p.is("until"):
-			s.until = p.condition()
-			for p.is("&") {
-				s.until = both(s.until, p.condition())
-			}
+			s.until = p.conjunction(p.condition())
+		case p.is("without"):
+			s.without = new(p.conjunction(p.condition()))
 		case p.is("gap"):
 			s.gap = p.duration()
 		case p.is("repeats"):

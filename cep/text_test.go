@@ -129,8 +129,8 @@ func TestRandomPatternsComeBackFromTheirTexts(t *testing.T) {
 func name(stages []stage[vEvent], conditions Conditions[vEvent]) {
 	for i := range stages {
 		s := &stages[i]
-		for _, c := range []*condition[vEvent]{&s.where, &s.until} {
-			if c.isSet() {
+		for _, c := range []*condition[vEvent]{&s.where, &s.until, s.without} {
+			if c != nil && c.isSet() {
 				c.names = []string{fmt.Sprintf("c%d", len(conditions))}
 				conditions[c.names[0]] = Condition[vEvent]{*c}
 			}

@@ -125,7 +125,7 @@ func (d *detection[K, V]) settle(key K, now int64) error {
 	if err != nil || !c.OK {
 		return err
 	}
-	if err := d.update(key, c, now, nil); err != nil {
+	if err := d.update(key, c, &move{now: now}); err != nil {
 		return err
 	}
 	return d.send(key, nil)
