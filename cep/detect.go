@@ -102,7 +102,10 @@ func detect[K, V any](in flow.Stream, name string, patterns *patternSource[V], o
 	out := in.ThenWithLate("detect", name, "late", in.With(statestore.TypeOf[found[V]]()), aside, def.start, store)
 	out.Keys, out.Node.Use.TakesHeaders = serdeconv.Erase(keys), o.lateness > 0
 	out.Node.DelayMs = o.lateness + patterns.longest + 1 // a match may wait for a preferred one
-	if out.Node.GlobalRows = patterns.book; patterns.bounded {
+	if patterns.book != nil {
+		out.Node.GlobalRows = []*plan.Store{patterns.book}
+	}
+	if patterns.bounded {
 		store.ReachMs = out.Node.DelayMs
 	}
 	return (*kstream.KStream[K, found[V]])(flow.NewHandle(&out))

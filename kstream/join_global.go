@@ -68,6 +68,6 @@ func joinGlobal[K, V, GK, GV, R any](s *KStream[K, V], g *ktable.GlobalTable[GK,
 		}
 	})
 	out.Keys, out.Node.Use = s.end().Keys, plan.Use{Forgets: true, BorrowsHeaders: true}
-	out.Node.GlobalRows = global.OwnStore()
+	out.Node.GlobalRows = []*plan.Store{global.OwnStore()}
 	return streamAt[K, R](out)
 }

@@ -3,9 +3,12 @@
 package kstream
 
 import (
+	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/dsl/flow"
+	"github.com/millrace/millrace/internal/dsl/keytimers"
 	"github.com/millrace/millrace/internal/dsl/retryqueue"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sys/opaque"
@@ -13,8 +16,9 @@ import (
 )
 
 // Process adds a custom processor. It calls f for each record. f may forward any number of records, of any key and
-// value type and with any timestamp, and may use the given stores. The operator's error policy handles an error that f
-// returns. The key may change, so a grouping or join that follows repartitions the stream: see [Named].
+// value type and with any timestamp, and may use the given stores and global tables. With [OnTimer] or
+// [OnWallTimer] among them, it may set timers. The operator's error policy handles an error that f returns. The key may
+// change, so a grouping or join that follows repartitions the stream: see [Named].
 //
 // If the processor has a store and the key may have changed upstream, call [KStream.Repartition] first, or see
 // [processor.PerPartition]. Otherwise the application does not start with more than one partition.
@@ -34,8 +38,8 @@ func (s *KStream[K, V]) ProcessWith[K2, V2 any](name string, open func(pc *proce
 }
 
 // ProcessValues is like [KStream.Process], but keeps the key, so the stream needs no repartitioning. A record that f
-// forwards gets the key of the input record, whatever key f gives it. A punctuation must forward only keys that belong
-// to the task's partition.
+// forwards gets the key of the input record, whatever key f gives it. Likewise, a record from a timer's function gets the
+// timer's key. A punctuation must forward only keys that belong to the task's partition.
 func (s *KStream[K, V]) ProcessValues[V2 any](name string, f func(pc *processor.Context[K, V2], r processor.Record[K, V]) error, stores ...processor.StoreRef) *KStream[K, V2] {
 	return s.ProcessValuesWith(name, func(pc *processor.Context[K, V2]) (func(processor.Record[K, V]) error, error) {
 		return func(r processor.Record[K, V]) error { return f(pc, r) }, nil
@@ -52,16 +56,25 @@ func (s *KStream[K, V]) ProcessValuesWith[V2 any](name string, open func(pc *pro
 // process adds a custom processor. If keepsKey is true, K2 must be K. Every call through a closure copies the record,
 // so there is only one closure before the program's function and one after it.
 func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*processor.Context[K2, V2]) (func(processor.Record[K, V]) error, error), keepsKey bool, stores []processor.StoreRef) flow.Stream {
-	out := s.end().InOrder().TryThenDirect(op, name, flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) (self flow.Entry, _ error) {
+	uses := usesOf(*s.end(), name, stores, reflect.TypeFor[timerFunc[K, K2, V2]]())
+	out := s.end().InOrder().TryThenDirect(op, name, flow.TypesOf[K2, V2](), func(env plan.Env, n *plan.Node, next flow.Entry) (flow.Entry, error) {
 		var key K // of the current record
 		current, here := &forwardState[K2]{timestamp: plan.NoTime}, flow.PlaceOf(env, n)
 		if keepsKey {
 			current.key = any(&key).(*K2)
 		}
 		pc := new(processor.Context[K2, V2])
-		*opaque.In(pc) = plan.Scope[processor.Record[K2, V2]]{Env: env, Node: n, Forward: forwarding(env, n, current, flow.Send[K2, V2](next))}
+		scope := opaque.In(pc)
+		*scope = plan.Scope[processor.Record[K2, V2]]{Env: env, Node: n, Forward: forwarding(env, n, current, flow.Send[K2, V2](next)), Globals: uses.readers()}
+		timers := uses.timers.Open(env, n, func(f any, t keytimers.Due) error {
+			key, current.timestamp, current.inHand = *t.Key.(*K), t.Timestamp, keepsKey
+			defer func() { current.timestamp, current.inHand = plan.NoTime, false }()
+			return f.(timerFunc[K, K2, V2])(pc, processor.Timer[K]{Key: key, Name: t.Name, At: t.At, Timestamp: t.Timestamp})
+		})
+		scope.Timers, scope.WallTimers = timers.Handles()
 		f, err := open(pc)
-		return func(in flow.Record) error {
+		var self flow.Entry
+		self = func(in flow.Record) error {
 			if here.Diverts() {
 				return here.Trace(in, self)
 			}
@@ -77,10 +90,12 @@ func process[K, V, K2, V2 any](s *KStream[K, V], op, name string, open func(*pro
 			}
 			current.timestamp = plan.NoTime
 			return err
-		}, err
-	}, definitions(stores)...)
+		}
+		return timers.Around(self), err
+	}, uses.stores...)
+	out.Node.GlobalRows, out.Node.DelayMs = uses.globals, uses.timers.DelayMs()
 	out.Node.OwnState, out.Node.UsesStreamTime, out.Node.MayRetime, out.Node.Use.TakesHeaders = true, true, true, true
-	out.Node.Strewn = s.end().Rekeyed && needKeysTogether(stores)
+	out.Node.Strewn = s.end().Rekeyed && slices.ContainsFunc(stores, needsKeysTogether)
 	retryqueue.Allow(*s.end(), out.Node)
 	return out
 }
@@ -129,18 +144,45 @@ func retry[R any](env plan.Env, n *plan.Node, f func(R) error, r R, err error) e
 	return nil
 }
 
-// needKeysTogether reports whether one of the stores needs all records of a key in one task.
-func needKeysTogether(stores []processor.StoreRef) bool {
-	return slices.ContainsFunc(stores, func(s processor.StoreRef) bool { return !plan.StoreOf(s).PerPartition })
+// needsKeysTogether reports whether a store needs all records of a key in one task.
+func needsKeysTogether(s processor.StoreRef) bool {
+	def := plan.StoreOf(s)
+	return !def.PerPartition && !def.Global
 }
 
-func definitions(stores []processor.StoreRef) []*plan.Store {
-	var defs []*plan.Store
-	for _, s := range stores {
-		def := plan.StoreOf(s)
-		if defs = append(defs, def); def.Past != nil {
-			defs = append(defs, def.Past)
+// processorUses holds the stores, global tables and timers that were passed to a custom processor.
+type processorUses struct {
+	stores, globals []*plan.Store
+	timers          keytimers.Definition
+}
+
+// usesOf sorts the arguments of the processor with the given input and name, and adds the stores of its timers.
+// onTimer is the type that a timer's function must have.
+func usesOf(in flow.Stream, name string, refs []processor.StoreRef, onTimer reflect.Type) (u processorUses) {
+	for _, ref := range refs {
+		def := plan.StoreOf(ref)
+		switch timers, ok := ref.(*timerRef); {
+		case ok && reflect.TypeOf(timers.f) != onTimer:
+			flow.Check(in.T, fmt.Errorf("processor %q: the function of its timers is a %T, but the processor's types need a %s", name, timers.f, onTimer))
+		case ok:
+			u.timers.Add(in, name, timers.clock, timers.f, def.PerPartition)
+		case def.Global:
+			u.globals = append(u.globals, def)
+		case def.Past != nil:
+			u.stores = append(u.stores, def, def.Past)
+		default:
+			u.stores = append(u.stores, def)
 		}
 	}
-	return defs
+	u.stores = u.timers.With(u.stores)
+	return u
+}
+
+// readers returns the [plan.Scope.Globals] of a new task.
+func (u *processorUses) readers() map[*plan.Store]any {
+	readers := map[*plan.Store]any{}
+	for _, def := range u.globals {
+		readers[def] = nil
+	}
+	return readers
 }

@@ -10,7 +10,8 @@ import (
 )
 
 // A GlobalTable is a table of which every instance of an application holds a full copy. A stream can join it by any
-// key, without repartitioning. Use it for tables that are small or change rarely. It emits no changes.
+// key, without repartitioning. Use it for tables that are small or change rarely. It emits no changes. A custom
+// processor reads it with [GlobalTable.In].
 type GlobalTable[K, V any] table.Global
 
 // Global reads a topic as a global table, into a store of that name. Each record sets the row of its key, and a null

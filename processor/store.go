@@ -73,7 +73,8 @@ type Scope interface {
 // In returns the store of the operator's current task. The store must have been passed to the operator.
 func (s *Store[S]) In(pc Scope) S { return statestore.Bound[S](pc.store(plan.StoreOf(s))) }
 
-// A StoreRef is a [*Store], [*RowStore] or [*Versions], as it is passed to an operator.
+// A StoreRef is a [*Store], [*RowStore], [*Versions] or *ktable.GlobalTable, as it is passed to an operator. The
+// results of kstream.OnTimer and kstream.OnWallTimer, which add a store for timers, are StoreRefs too.
 type StoreRef interface{ defined }
 
 type defined = opaque.Holder[*plan.Store]

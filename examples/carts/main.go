@@ -6,10 +6,11 @@
 //	echo 'ann:{"event":"add","item":"tea"}' | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t shopping -K:
 //	kcat -C -b 127.0.0.1:9092 -t left-carts -f '%k %s\n'
 //
-// It shows a custom processor with a store and a timer, for logic that no built-in operator covers.
+// It shows a custom processor with a store and a timer for each key, for logic that no built-in operator covers.
 package main
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -26,10 +27,9 @@ type Event struct {
 	Item  string `json:"item,omitempty"`
 }
 
-// A Cart holds a shopper's items and the time of the last event.
+// A Cart holds a shopper's items.
 type Cart struct {
-	Items   []string  `json:"items"`
-	Touched time.Time `json:"touched"`
+	Items []string `json:"items"`
 }
 
 // The topics, keyed by shopper.
@@ -45,43 +45,31 @@ func topology() *processor.Topology {
 	t := processor.NewTopology("carts")
 	carts := processor.AddRows(t, state.KeyValue[string, Cart]("carts"))
 
-	watch := func(pc *processor.Context[string, Cart]) (func(processor.Record[string, Event]) error, error) {
-		rows := carts.In(pc)
-		pc.EveryStreamTime(time.Minute, func(now int64) error {
-			all := rows.All()
-			defer all.Close()
-			for shopper, cart := range all.Seq() {
-				if time.UnixMilli(now).Sub(cart.Touched) < left {
-					continue
-				}
-				if err := rows.Delete(shopper); err != nil {
-					return err
-				}
-				if err := pc.Forward(processor.Record[string, Cart]{Key: shopper, Value: cart, Timestamp: now}); err != nil {
-					return err
-				}
-			}
-			return all.Err()
-		})
-		return func(r processor.Record[string, Event]) error {
-			cart, _, err := rows.Get(r.Key)
-			if err != nil {
-				return err
-			}
-			cart = cart.after(r.Value, time.UnixMilli(r.Timestamp).UTC())
-			if len(cart.Items) == 0 {
-				return rows.Delete(r.Key)
-			}
-			return rows.Put(r.Key, cart)
-		}, nil
+	onEvent := func(pc *processor.Context[string, Cart], r processor.Record[string, Event]) error {
+		cart, _, err := carts.In(pc).Get(r.Key)
+		if err != nil {
+			return err
+		}
+		if cart = cart.after(r.Value); len(cart.Items) == 0 {
+			return errors.Join(carts.In(pc).Delete(r.Key), pc.Timers().Cancel("left"))
+		}
+		return errors.Join(carts.In(pc).Put(r.Key, cart), pc.Timers().Set("left", r.Timestamp+left.Milliseconds()))
 	}
-	kstream.From(t, Shopping).ProcessWith("watch", watch, carts).To(LeftCarts)
+	onLeft := func(pc *processor.Context[string, Cart], timer processor.Timer[string]) error {
+		cart, ok, err := carts.In(pc).Get(timer.Key)
+		if !ok {
+			return err
+		}
+		result := processor.Record[string, Cart]{Key: timer.Key, Value: cart, Timestamp: timer.Timestamp}
+		return errors.Join(carts.In(pc).Delete(timer.Key), pc.Forward(result))
+	}
+	kstream.From(t, Shopping).Process("watch", onEvent, carts, kstream.OnTimer(onLeft)).To(LeftCarts)
 	return t
 }
 
 // after returns the cart with e applied. It copies the items, because the store owns the old slice.
-func (c Cart) after(e Event, at time.Time) Cart {
-	now := Cart{Items: slices.Clone(c.Items), Touched: at}
+func (c Cart) after(e Event) Cart {
+	now := Cart{Items: slices.Clone(c.Items)}
 	switch e.Event {
 	case "add":
 		now.Items = append(now.Items, e.Item)
@@ -96,6 +84,6 @@ func (c Cart) after(e Event, at time.Time) Cart {
 }
 
 func main() {
-	// SourceIdleness advances event time while there is no input, so that the timer still fires.
+	// SourceIdleness advances event time while there is no input, so that the timers still fire.
 	millrace.MainWith(topology(), millrace.Config{Engine: processor.Config{SourceIdleness: time.Minute}})
 }

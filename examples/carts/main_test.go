@@ -27,13 +27,13 @@ func TestCartsThatAreLeft(t *testing.T) {
 		{3, "ann", Event{"remove", "tea"}},
 		{4, "cid", Event{"pay", ""}},
 		{30, "bob", Event{"add", "paper"}},
-		{34, "dan", Event{"add", "nails"}}, // half an hour after ann's last step
+		{34, "dan", Event{"add", "nails"}}, // over half an hour after ann's last event
 	} {
 		at := noon.Add(time.Duration(e.minute) * time.Minute)
 		d.Pipe(Shopping, processor.Record[string, Event]{Key: e.shopper, Value: e.Event, Timestamp: at.UnixMilli()})
 	}
 	want := []processor.Record[string, Cart]{{
-		Key: "ann", Value: Cart{[]string{"milk"}, noon.Add(3 * time.Minute)}, Timestamp: noon.Add(34 * time.Minute).UnixMilli(),
+		Key: "ann", Value: Cart{[]string{"milk"}}, Timestamp: noon.Add(33 * time.Minute).UnixMilli(),
 	}}
 	if diff := cmp.Diff(want, d.ReadAll(LeftCarts)); diff != "" {
 		t.Error(diff)

@@ -40,10 +40,11 @@ type clearance struct {
 	upTo int64
 }
 
-// gatesOf returns new gates for an input of sub: one for each global table that sub joins.
+// gatesOf returns new gates for an input of sub: one for each global table that sub reads.
 func (gs *globalTables) gatesOf(sub *plan.Sub) (gates []gate) {
 	for _, g := range gs.all {
-		if slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return slices.Contains(g.sub.Stores, n.GlobalRows) }) {
+		holds := func(st *plan.Store) bool { return slices.Contains(g.sub.Stores, st) }
+		if slices.ContainsFunc(sub.Nodes, func(n *plan.Node) bool { return slices.ContainsFunc(n.GlobalRows, holds) }) {
 			gates = append(gates, gate{g, new(atomic.Int64)})
 		}
 	}

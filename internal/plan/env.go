@@ -97,6 +97,11 @@ type Env interface {
 	// AtPause registers the function run, which is called when the input has been idle for PauseMs of wall-clock time
 	// and no record is in flight. The calls repeat while the function waits returns true.
 	AtPause(n *Node, waits func() bool, run func() error)
+	// AtFinish registers the function run, in which a custom processor does its pending work when a run finishes. If it
+	// stops after a chunk (see [Portions]), it is called again.
+	AtFinish(n *Node, run func() error)
+	// Finishing reports whether the input has ended for good, so that operators emit all results that they hold.
+	Finishing() bool
 	// AppendTurn appends the turn of the current record: its position in event-time order, encoded as TurnBytes bytes
 	// that sort in that order. It appends nothing if no input runs ahead of another, as in the test driver.
 	AppendTurn(dst []byte) []byte

@@ -24,4 +24,16 @@ type Scope[R any] struct {
 	Env     Env
 	Node    *Node
 	Forward func(R) error
+	// Timers and WallTimers are nil if the operator has no function for them.
+	Timers, WallTimers Timers
+	// Globals has an entry for each global table that the operator may read. Its value is the table's typed reader, or
+	// nil before the first use.
+	Globals map[*Store]any
+}
+
+// Timers implements processor.Timers.
+type Timers interface {
+	Set(name string, at int64) error
+	Cancel(name string) error
+	Get(name string) (at int64, ok bool, err error)
 }

@@ -152,8 +152,8 @@ type Node struct {
 	Detour Detour
 	// Lookup describes the table that an operator joins its stream with; nil: it has none.
 	Lookup *Lookup
-	// GlobalRows is the store of the global table in which an operator looks up rows; nil: it has none.
-	GlobalRows *Store
+	// GlobalRows lists the stores of the global tables in which an operator looks up rows.
+	GlobalRows []*Store
 	// SkipInvalid drops records with a negative timestamp; without it they are errors.
 	SkipInvalid bool
 
@@ -208,6 +208,8 @@ const (
 type Store struct {
 	Name string
 	Site string // file:line of the call that created it
+	// Global is true if the store holds the rows of a global table.
+	Global bool
 	// Drains is true if the store buffers the only copy of records in flight, and removes them once they are emitted.
 	Drains bool
 	Rows   Rows

@@ -67,7 +67,7 @@ type Home struct {
 
 // Home returns the Home of a store of s.
 func (s *Sub) Home(st *Store) Home {
-	home := Home{Suffix: st.Rows.Suffix, Exact: !st.Rows.OwnKeys}
+	home := Home{Suffix: st.Rows.Suffix, Exact: !st.Rows.OwnKeys && st.Rows.Format != TimerRows}
 	groups := s.keyGroups()
 	for n := range s.using(st) {
 		for _, up := range n.Upstream() {

@@ -76,7 +76,8 @@ func (p *Plan) Remembers(source *Node) (stores []string) {
 	for _, n := range nodes {
 		own := slices.IndexFunc(n.Stores, func(st *Store) bool {
 			first := slices.IndexFunc(nodes, func(m *Node) bool { return slices.Contains(m.Stores, st) })
-			return !st.Drains && st.Rows.Format != HeldRows && (nodes[first] == n || n.OwnState)
+			ownLogic := st.Rows.OwnKeys || st.Rows.Format == TimerRows // the program decides how long rows stay
+			return (!st.Drains || ownLogic) && st.Rows.Format != HeldRows && (nodes[first] == n || n.OwnState)
 		})
 		if own < 0 {
 			continue

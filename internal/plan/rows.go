@@ -58,6 +58,7 @@ const (
 	DuplicateRows    RowFormat = "duplicates"
 	SubscriptionRows RowFormat = "subscriptions"
 	PatternRows      RowFormat = "pattern"
+	TimerRows        RowFormat = "timers"
 )
 
 // The names of the next two topics end like the names of other internal topics, so that topic patterns and application

@@ -122,7 +122,8 @@ func (o *ordering) pathTo(n *Node, f flows, paths map[*Node]path) path {
 
 // findTimeRules computes the rules of all operators. An operator that delays its results or expires rows gets Follows
 // if a downstream watermark relies on its timing. One that delays its results also gets Follows if a [Hop] or another
-// delaying operator is upstream.
+// delaying operator is upstream. A custom processor with timers always gets it, so that its timers fire between records,
+// where the task can commit.
 func (o *ordering) findTimeRules(p *Plan, f flows) {
 	paths, nodes := map[*Node]path{}, p.nodes()
 	o.rules, o.timers = map[*Node]TimeRule{}, map[*Sub][]*Node{}
@@ -146,7 +147,7 @@ func (o *ordering) findTimeRules(p *Plan, f flows) {
 		if paths[n].hops || slices.ContainsFunc(later, func(d *Node) bool { return paths[d].hops }) {
 			rule.Origins = o.origins(n)
 		}
-		rule.Follows = rule.Origins != nil || rule.LagMs > 0 || len(later) > 0
+		rule.Follows = rule.Origins != nil || rule.LagMs > 0 || len(later) > 0 || n.OwnState
 		o.rules[n] = rule
 	}
 	for _, n := range nodes {

@@ -35,6 +35,7 @@ var formats = map[plan.RowFormat]format{
 	plan.HeldRows:         {},
 	plan.CountRows:        {},
 	plan.ExpiryRows:       {},
+	plan.TimerRows:        {},
 	plan.PatternRows:      {adapt: forgetOrigin},
 	plan.UnmatchedRows:    {},
 	plan.WaitingRows:      {numbered: waitingKey, adapt: renumber},

@@ -55,12 +55,15 @@ func (d *Driver) AdvanceStreamTime(to int64) {
 }
 
 // Finish ends the input: all windows close, and all results that wait for event time or for a commit are emitted. Each
-// stream-time punctuation runs once more. Table rows stay, and wall-clock timers do not fire. After Finish the driver
-// accepts no more records.
+// stream-time punctuation runs once more, and all timers by key fire. Table rows stay, and wall-clock punctuations do
+// not run. After Finish the driver accepts no more records.
 func (d *Driver) Finish() {
 	d.tb.Helper()
 	d.Run()
 	d.finished = true
+	for _, t := range d.tasks {
+		t.BeginFinishing()
+	}
 	for _, n := range ending.FinishesOf(d.plan) {
 		if d.settle(); n != nil {
 			d.inEachTask(n, "finish", func(t *task.Task) error { return t.Finish(n) })

@@ -11,16 +11,19 @@ import (
 	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
+	"github.com/millrace/millrace/internal/sys/opaque"
 	"github.com/millrace/millrace/processor"
 )
 
 // A Global is a global table: every instance holds all of its rows.
 type Global struct {
+	ownStore // makes a ktable.GlobalTable a processor.StoreRef
 	topology *processor.Topology
 	name     string
 	keys     serdecore.Untyped
-	own      *plan.Store
 }
+
+type ownStore = opaque.Value[*plan.Store]
 
 // NewGlobal adds a global table that is read from a topic, with a store of that name.
 func NewGlobal[K, V any](t *processor.Topology, name string, in *topicdef.Untyped, options *Options) *Global {
@@ -28,7 +31,8 @@ func NewGlobal[K, V any](t *processor.Topology, name string, in *topicdef.Untype
 	def.Open = func(base statestore.BackingStore, o statestore.Options) statestore.Core {
 		return openGlobal(name, serdeconv.Restore[K](keys), serdeconv.Restore[V](values), base, o)
 	}
-	return &Global{topology: t, name: name, keys: keys, own: def}
+	def.Global = true
+	return &Global{opaque.New(def), t, name, keys}
 }
 
 // addGlobal adds the source and the store of a global table.
@@ -75,7 +79,7 @@ func addGlobal(t *processor.Topology, name string, in *topicdef.Untyped, types f
 }
 
 // OwnStore returns the store that holds the rows.
-func (g *Global) OwnStore() *plan.Store { return g.own }
+func (g *Global) OwnStore() *plan.Store { return plan.StoreOf(g) }
 
 // Keys returns the serde of the table's keys.
 func (g *Global) Keys() serdecore.Untyped { return g.keys }
@@ -83,4 +87,9 @@ func (g *Global) Keys() serdecore.Untyped { return g.keys }
 // GlobalRows returns the function with which one task looks up rows of g. K and V must be the types of g.
 func GlobalRows[K, V any](g *Global, env plan.Env) Rows[K, V] {
 	return env.Global(g.name).(*globalStore[K, V]).rows()
+}
+
+// GlobalView returns the committed rows of g, for scans. K and V must be the types of g.
+func GlobalView[K, V any](g *Global, env plan.Env) statestore.View[K, V] {
+	return statestore.Typed[*statestore.KeyValueStore[K, V]](env.Global(g.name).(*globalStore[K, V]).KeyValueCore).Committed()
 }

@@ -31,7 +31,7 @@ func (t *Table) AddIndex(name string, of reflect.Type, key func(dst []byte, valu
 
 // AddIndex is [Table.AddIndex] for a global table.
 func (g *Global) AddIndex(name string, of reflect.Type, key func(dst []byte, value any) []byte) *Index {
-	return addIndex(g.topology, g.own, name, of, key)
+	return addIndex(g.topology, g.OwnStore(), name, of, key)
 }
 
 func addIndex(t *processor.Topology, store *plan.Store, name string, of reflect.Type, key func(dst []byte, value any) []byte) *Index {

@@ -35,7 +35,12 @@ func sortKeyed(all []keyed) {
 // NewKeyQueue is [NewQueue] for per-key timers, which are added with the number 0. See [Queue.Announce] for key and
 // prefetchers. Only the rows of its starting time must come out of the scan in key order.
 func NewKeyQueue[R any](scan Scan[R], save func(at, number int64, row R) error, key func(dst []byte, row R) ([]byte, error), prefetchers ...statestore.Prefetcher) *Queue[R] {
-	q := &Queue[R]{scan: scan, save: save, ties: ties[R]{byKey: true}}
+	return NewKeyQueueOf(maxLoaded, scan, save, key, prefetchers...)
+}
+
+// NewKeyQueueOf is [NewKeyQueue] for a queue that loads the given number of rows at once.
+func NewKeyQueueOf[R any](size int, scan Scan[R], save func(at, number int64, row R) error, key func(dst []byte, row R) ([]byte, error), prefetchers ...statestore.Prefetcher) *Queue[R] {
+	q := &Queue[R]{scan: scan, save: save, size: size, ties: ties[R]{byKey: true}}
 	q.Announce(func(dst []byte, _ int64, row R) ([]byte, error) { return key(dst, row) }, prefetchers...)
 	_ = q.load() // on an error, Take retries and reports it
 	return q

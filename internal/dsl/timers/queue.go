@@ -14,13 +14,14 @@ import (
 // Never is later than all times.
 const Never int64 = math.MaxInt64
 
-// maxLoaded is the number of rows that a queue loads at once. It holds at most 1.5 times as many in memory.
+// maxLoaded is the default of Queue.size.
 const maxLoaded = 1 << 16
 
 // A Queue orders the rows of a store by due time, the earliest first.
 type Queue[R any] struct {
 	scan Scan[R]
 	save func(at, number int64, row R) error
+	size int // the number of rows that the queue loads at once; it holds at most 1.5 times as many in memory
 	// Most rows are added in order, and are appended to the slice run, in which the entries before head are already
 	// taken. Rows that are added out of order go to the heap.
 	run, heap []entry[R]
@@ -54,7 +55,7 @@ type Scan[R any] = func(from int64, first *R, fn func(at, number int64, row R) b
 // NewQueue returns a queue of the rows in a store. The function save writes a row to the store. If it is nil, the
 // caller must write each row before Add.
 func NewQueue[R any](scan Scan[R], save func(at, number int64, row R) error) *Queue[R] {
-	q := &Queue[R]{scan: scan, save: save}
+	q := &Queue[R]{scan: scan, save: save, size: maxLoaded}
 	_ = q.load() // on an error, Take retries and reports it
 	return q
 }
@@ -81,7 +82,7 @@ func (q *Queue[R]) Add(at, number int64, row R) {
 		}
 		q.run = append(q.run, e)
 	}
-	if len(q.run)-q.head+len(q.heap) > maxLoaded+maxLoaded/2 {
+	if len(q.run)-q.head+len(q.heap) > q.size+q.size/2 {
 		q.evictLatest()
 	}
 }
@@ -130,7 +131,7 @@ func (q *Queue[R]) Save() error {
 func (q *Queue[R]) evictLatest() {
 	all := append(slices.Delete(q.run, 0, q.head), q.heap...)
 	sort.Slice(all, func(i, j int) bool { return all[i].before(&all[j]) }) // slices.SortFunc would be compiled for each R
-	q.run, q.head, q.heap, q.known, q.ties.sorted = all, 0, nil, all[maxLoaded].at-1, false
+	q.run, q.head, q.heap, q.known, q.ties.sorted = all, 0, nil, all[q.size].at-1, false
 	q.dropUnknown()
 }
 
@@ -252,7 +253,7 @@ func (q *Queue[R]) load() error {
 	q.run, q.head, q.known = q.run[:0], 0, Never
 	q.ties.sorted = false
 	err := q.scan(from, first, func(at, number int64, row R) bool {
-		if len(q.run) == maxLoaded {
+		if len(q.run) == q.size {
 			q.known, q.unread = at-1, new(row)
 			return false
 		}

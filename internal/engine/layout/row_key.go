@@ -31,6 +31,7 @@ var RowKeys = map[plan.RowFormat]RowKey{
 	plan.CountRows:        byFirstByte{{9, 0}, {1, 0}, {1, 8}}.key,
 	plan.ExpiryRows:       byFirstByte{{9, 0}, {1, 0}}.key,
 	plan.PatternRows:      byFirstByte{{9, 0}, {17, 0}, {1, 0}}.key,
+	plan.TimerRows:        timerKey,
 	plan.UnmatchedRows:    margins{9, 0}.key,
 	plan.ThrottleRows:     margins{0, WindowEnd}.key,
 	plan.DuplicateRows:    duplicateKey,
@@ -63,6 +64,12 @@ func listKey(r *plan.Raw) ([]byte, bool) {
 		return escaped, ok
 	}
 	return bytes.ReplaceAll(escaped, []byte{0, 0xff}, []byte{0}), ok
+}
+
+func timerKey(r *plan.Raw) ([]byte, bool) {
+	id, _ := byFirstByte{{9, 0}, {1, 0}}.key(r)
+	_, key, ok := bytes.Cut(id, []byte{0}) // the timer's name comes first
+	return key, ok
 }
 
 func duplicateKey(r *plan.Raw) ([]byte, bool) {

@@ -41,6 +41,14 @@ func (ck *operatorClocks) advance(n *plan.Node, to int64) error {
 func (ck *operatorClocks) finish(n *plan.Node) error {
 	ck.scope.leaveRecord()
 	ck.order.setInstant(plan.Instant{Time: plan.NoTime, Stage: ck.sub.StageAt(n)})
+	for _, h := range ck.atFinish {
+		if h.node != n {
+			continue
+		}
+		if err := ck.chunks.runStoppable(n, h.run); err != nil || ck.chunks.pending {
+			return err
+		}
+	}
 	if n.OwnState { // without chunks, because a second call would repeat the punctuations
 		return ck.caller.runInOrder(n, func() error { return ck.puncts.finish(n) })
 	}

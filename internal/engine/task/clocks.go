@@ -13,6 +13,8 @@ import (
 type operatorClocks struct {
 	timed []timed       // in graph order
 	all   []*plan.Clock // in graph order; the inputs advance them after each record
+	// atFinish holds the functions that were passed to AtFinish of [plan.Env].
+	atFinish []hook
 
 	sub     *plan.Sub
 	scope   *scope

@@ -22,6 +22,7 @@ type endState struct {
 	finished   ending.Step            // like done, but from ending.Finishing on only, and committed
 	marks      map[*input]ending.Mark // as of the last call of Moved
 	awaited    bool                   // the marks have changed since the last commit
+	byOwner    bool                   // there is no run, and the owner finishes the operators: see [Task.BeginFinishing]
 }
 
 // The names of the entries in the offset metadata.

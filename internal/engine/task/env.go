@@ -5,6 +5,7 @@ package task
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/engine/ending"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 )
@@ -94,6 +95,14 @@ func (e env) Retime() { e.t.order.retime(e.t.order.instant.Stage) }
 
 func (e env) AtTime(n *plan.Node, next func() int64, run func(int64) error) {
 	e.t.clocks.timed = append(e.t.clocks.timed, timed{n, next, run, e.Watermark(n)})
+}
+
+func (e env) AtFinish(n *plan.Node, run func() error) {
+	e.t.clocks.atFinish = append(e.t.clocks.atFinish, hook{n, run})
+}
+
+func (e env) Finishing() bool {
+	return e.t.end.step >= ending.Finishing || e.t.end.finished > 0 || e.t.end.byOwner
 }
 
 func (e env) Clock(n *plan.Node, run func(int64) error) *plan.Clock {

@@ -62,6 +62,9 @@ func (x Timer) Run() error { return x.set.run(x.of) }
 // become due. Stream time moves too if the operator is a source, or has a timer or a punctuation.
 func (t *Task) Advance(n *plan.Node, to int64) error { return t.clocks.advance(n, to) }
 
+// BeginFinishing tells the task that no input follows. The owner then fires all timers and calls [Task.Finish].
+func (t *Task) BeginFinishing() { t.end.byOwner = true }
+
 // Finish makes one operator emit all results that wait for event time. Each stream-time punctuation that user code has
 // scheduled runs once more, at its due time. Stream time does not move, so no row expires.
 func (t *Task) Finish(n *plan.Node) error { return t.clocks.finish(n) }

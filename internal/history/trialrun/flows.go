@@ -21,9 +21,9 @@ type flows struct {
 func newFlows(nodes []*plan.Node) flows {
 	f, direct := flows{nodes, map[*plan.Node][]*plan.Node{}}, map[*plan.Node][]*plan.Node{}
 	for _, n := range nodes {
+		stores := slices.Concat(n.Stores, n.GlobalRows)
 		direct[n] = slices.Concat(f.before(n), f.where(func(m *plan.Node) bool {
-			return m == n.LooksUp || writesStore(m, n.GlobalRows) ||
-				slices.ContainsFunc(n.Stores, func(st *plan.Store) bool { return writesStore(m, st) })
+			return m == n.LooksUp || slices.ContainsFunc(stores, func(st *plan.Store) bool { return writesStore(m, st) })
 		}))
 		if n.Lookup != nil {
 			direct[n] = append(direct[n], n.Lookup.Table)
@@ -49,7 +49,7 @@ func reach(from *plan.Node, next func(*plan.Node) []*plan.Node) []*plan.Node {
 }
 
 func writesStore(n *plan.Node, st *plan.Store) bool {
-	return n.Lookup == nil && n.GlobalRows == nil && slices.Contains(n.Stores, st)
+	return n.Lookup == nil && slices.Contains(n.Stores, st)
 }
 
 func isCall(n *plan.Node) bool { return n.Calls != nil && !n.Calls.Batched }
@@ -86,7 +86,7 @@ func (f flows) affects(causes []*plan.Node, nodes ...*plan.Node) bool {
 // returns never if there is no such limit.
 func (f flows) memory(sources, writers []*plan.Node) (ms int64) {
 	for _, n := range f.causesOf(writers) {
-		if n.Lookup != nil || n.GlobalRows != nil || !f.affects(sources, n) {
+		if n.Lookup != nil || !f.affects(sources, n) {
 			continue
 		}
 		if n.OwnState {

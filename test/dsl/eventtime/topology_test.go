@@ -130,6 +130,8 @@ func (b builder) newStream(s *step) stream {
 		return in.Throttle(s.name, 2, length)
 	case passOn:
 		return shifted(in, s.name, 0)
+	case timed:
+		return withTimers(in, s.name)
 	case backdated:
 		return shifted(in, s.name, -100*span)
 	case slow:

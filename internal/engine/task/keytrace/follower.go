@@ -210,7 +210,7 @@ func (f *follower) silence(n *plan.Node) plan.Note {
 		return note(plan.Dropped, "the filter has rejected it")
 	case n.Calls != nil:
 		return note(plan.Deferred, "the result follows when its call has ended")
-	case len(n.Stores) > 0 && n.Stores[0].Shown != nil:
+	case len(n.Stores) > 0 && n.Stores[0].Shown != nil && !n.OwnState:
 		return note(plan.Absorbed, "it completes no match")
 	case len(n.Children) == 0 && len(n.Stores) > 0:
 		return note(plan.Absorbed, fmt.Sprintf("no operator follows; see store %q", n.Stores[0].Name))
