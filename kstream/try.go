@@ -129,7 +129,7 @@ func tryForeach(s *flow.Stream, do flow.Entry, o endOptions) {
 	out := s.Then("foreach", "", s.Types, func(env plan.Env, n *plan.Node, _ flow.Entry) flow.Entry {
 		return unlessMuted(env, n, func(r flow.Record) error { return retry(env, n, do, r, do(r)) })
 	})
-	out.Node.Use.TakesHeaders = true
+	out.Node.Use.TakesHeaders, out.Node.SideEffects = true, true
 	whenMuted(&out, discard)
 	retryqueue.Allow(*s, out.Node)
 	o.end(plan.GraphOf(s.T), out.Node)

@@ -160,12 +160,17 @@ func TestABacklogCommitsOncePerSecondUnlessItHasSideEffects(t *testing.T) {
 		in.Foreach(func(processor.Record[string, string]) {})
 		return slow(in)
 	}
+	withTryForeach := func(in texts) texts {
+		in.TryForeach(func(processor.Record[string, string]) error { return nil })
+		return slow(in)
+	}
 	for name, tt := range map[string]struct {
 		operators   func(texts) texts
 		least, most int64
 	}{
-		"results":      {slow, seconds - 1, seconds + 2},
-		"side effects": {withForeach, 4 * seconds, 5*seconds + 2},
+		"results":                    {slow, seconds - 1, seconds + 2},
+		"side effects":               {withForeach, 4 * seconds, 5*seconds + 2},
+		"side effects that may fail": {withTryForeach, 4 * seconds, 5*seconds + 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
