@@ -125,6 +125,7 @@ func (ts *taskStarter) prepare(t *assignedTask, before chan struct{}) error {
 		ConfirmEvery: confirmationMaxAge.Milliseconds(), EmitInterval: a.cfg.EmitInterval.Milliseconds(), ChunkRows: a.workers.chunkRows(),
 		Keys: a.keys.rule, Space: a.memory.ordering.Load(), CombineBytes: a.memory.combineBytes(a.topics.Load()),
 		Global: a.globals.store, Times: a.times, Trace: a.cfg.Trace, Follow: &a.traces, Interceptors: a.cfg.Interceptors, Retrying: ts.retrying(),
+		Merged: a.setup.merged.Times, MergedErr: a.setup.layoutUnread,
 		Policies: a.cfg.Policies, Pause: t.sleep, Report: func(e *task.RecordError) { t.failures.report(a.log, e) },
 	}
 	if a.ender != nil {

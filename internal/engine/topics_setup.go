@@ -22,6 +22,7 @@ type topicSetup struct {
 	layout *layout.Layout // as stored in the cluster; nil if there is none
 	// layoutUnread is the error from reading the layout. If it is set, the stored layout must not be overwritten.
 	layoutUnread error
+	merged       layout.Merges                         // from the layout; constant once tasks start
 	fields       map[string][]plan.EncodingDescription // the fields of the stored types: see checkFields
 }
 
@@ -56,7 +57,9 @@ func (su *topicSetup) run(ctx context.Context) error {
 		return err
 	}
 	su.topics.Store(known)
-	su.layout = was
+	if su.layout = was; was != nil {
+		su.merged = was.Merged
+	}
 	return su.publishLayout(ctx, len(su.fields) > 0)
 }
 

@@ -26,6 +26,12 @@ const PauseMs = 2000
 // TurnBytes is the number of bytes that [Env.AppendTurn] appends.
 const TurnBytes = 32
 
+// KeyTimes assigns a time to each key.
+type KeyTimes struct {
+	Of     func(encodedKey []byte) int64 // may return NoTime
+	Latest int64                         // no key has a later time
+}
+
 // Env is the interface through which a node uses its task. Only the task's worker goroutine may call it.
 type Env interface {
 	// Store returns an open store of this task by name.
@@ -82,6 +88,9 @@ type Env interface {
 	// Observed returns a variable in which n keeps the highest time it has seen, in ms. It starts at NoTime, and n
 	// advances it. It is committed with the task's state, so that a crash changes no result. n must have a name.
 	Observed(n *Node) *int64
+	// ObservedByKey returns how far that variable had advanced for each key before a rescale merged several tasks into
+	// this one. It returns the zero value if the variable has caught up with all keys.
+	ObservedByKey(n *Node) KeyTimes
 	// EmitInterval returns the minimum wall-clock time, in ms, between two checks of an operator for results that are
 	// due by stream time. 0: it checks at every record.
 	EmitInterval() int64

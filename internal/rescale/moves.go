@@ -13,7 +13,6 @@ import (
 
 	"github.com/millrace/millrace/internal/dsl/topicdef"
 	"github.com/millrace/millrace/internal/engine/layout"
-	"github.com/millrace/millrace/internal/engine/task"
 	"github.com/millrace/millrace/internal/kafka/watchdog"
 	"github.com/millrace/millrace/internal/plan"
 )
@@ -26,6 +25,9 @@ func (j *job) planMoves(ctx context.Context) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(j.Layout.Sources)) {
+		if err := j.checkMergeable(ctx, name); err != nil {
+			return err
+		}
 		if j.Layout.Sources[name].Internal && (j.changes(name) || j.changes(j.responseTopic(name))) {
 			j.Moves = append(j.Moves, &move{Topic: name, Role: Repartition, Partitions: j.After[name]})
 		}
@@ -56,6 +58,11 @@ func (j *journal) changes(source string) bool {
 	return j.Layout.Sources[source].Partitions != j.After[source]
 }
 
+// merges reports whether a new partition of a source gets keys from several old ones.
+func (j *journal) merges(source string) bool {
+	return j.After[source]%j.Layout.Sources[source].Partitions != 0
+}
+
 // responseTopic returns the response topic of the foreign-key join whose subscription topic is topic, or "" if there is
 // none.
 func (j *journal) responseTopic(topic string) string {
@@ -71,9 +78,6 @@ func (j *job) planInput(ctx context.Context, input string) error {
 	backlog := &move{Topic: plan.BacklogTopic(j.app, input), Role: Backlog, Input: input, Partitions: j.Target}
 	if err := topicdef.CheckName(backlog.Topic); err != nil {
 		return fmt.Errorf("the topic for unread records of %q: %w", input, err)
-	}
-	if err := j.checkMergeable(input); err != nil {
-		return err
 	}
 	switch have := j.Before[input].Partitions; {
 	case have > j.Target && !j.RewriteInputs:
@@ -97,22 +101,6 @@ func (j *job) planInput(ctx context.Context, input string) error {
 	return nil
 }
 
-// checkMergeable fails if unread records of several old partitions would meet in a new one, and their timestamps do not
-// show their event-time order. Only the application can decode an event time, so the merge would make records late.
-func (j *journal) checkMergeable(input string) error {
-	old, from, unread := j.Before[input], j.Layout.Sources[input].Partitions, 0
-	for n := range old.Next {
-		if old.Next[n] < old.Ends[n] {
-			unread++
-		}
-	}
-	if unread < 2 || j.Target%from == 0 || !slices.ContainsFunc(old.Metadata, task.TimestampsDiffer) {
-		return nil
-	}
-	return fmt.Errorf("input %q has unread records whose Kafka timestamps are not their event times, so merging its partitions would make them late: "+
-		"let the application read them first (--until-end), or choose a multiple of %d partitions", input, from)
-}
-
 // rewrites reports whether an input is deleted and rewritten.
 func (j *journal) rewrites(input string) bool {
 	return slices.ContainsFunc(j.Moves, func(m *move) bool { return m.Topic == input })
@@ -131,8 +119,9 @@ func (j *job) planStore(s layout.Store) error {
 	if s.Rows.OwnKeys && from == 1 && to > 1 && !j.KeyedByRecord {
 		return fmt.Errorf("the program chooses the keys of store %q, and one partition does not show whether they are those of its records: if they are, pass --keyed-by-record", s.Name)
 	}
-	if s.Rows.Sent != "" && s.Rows.DoneAfter == 0 && to%from != 0 {
-		j.note("store %s may send final results again: of windows that had closed in one partition and not yet in another", s.Name)
+	if j.Layout.OwnTime == nil && j.merges(s.Place.Like) && formats[s.Rows.Format].timeAt > 0 {
+		return fmt.Errorf("the release that application %s last ran with would reopen closed windows of store %q: "+
+			"start it once, built with this release, or choose a multiple of %d partitions", j.app, s.Name, from)
 	}
 	j.Moves = append(j.Moves, &move{Topic: s.Changelog, Role: Changelog, Partitions: j.After[s.Changelog]})
 	return nil

@@ -13,6 +13,7 @@
 // input, moved to the new partitions of their keys.
 //
 //	survey.go, moves.go           inspect the application, and plan the work
+//	mergeable.go                  check that no unread record becomes late
 //	stage.go, switch.go           copy the topics, and then replace them
 //	rows.go, formats.go           find the new partition of a store's row; no I/O
 //	records.go, repartition.go    route and order unread records
@@ -53,6 +54,9 @@ type Options struct {
 	// KeyedByRecord promises that user-defined stores are keyed by the record keys, for cases in which that can't be
 	// verified.
 	KeyedByRecord bool
+	// OrderedByTimestamp promises that the Kafka timestamps of unread records are in the order of their event times, for
+	// applications in which that can't be verified.
+	OrderedByTimestamp bool
 	// Settle is how long to wait for active producers to notice the new partitions.
 	Settle time.Duration
 	// DryRun reads and checks all rows, and changes nothing.

@@ -44,7 +44,7 @@ type shop struct {
 	begin  int64     // the time of the first record
 	sent   int
 	ownKey string // of the list store, if it is not the record's
-	// sliding adds sliding windows with slices. A new task that inherits from several old ones may emit them twice.
+	// sliding adds sliding windows with slices.
 	sliding bool
 
 	mu      sync.Mutex

@@ -208,6 +208,7 @@ func (j *job) publish(ctx context.Context) error {
 	if j.Stateless {
 		return nil
 	}
+	now.Merged = j.mergedTimes()
 	now.Sources = map[string]layout.Source{}
 	for name, s := range j.Layout.Sources {
 		s.Partitions = j.After[name]

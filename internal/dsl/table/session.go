@@ -50,6 +50,7 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 		s := &sessionAggregation[K, A]{
 			here: flow.PlaceOf(env, n), env: env, node: n, nullKey: keys.IsNull, gap: spec.GapMs(), grace: spec.GraceMs(), init: init, merge: merge, emit: o.Emit,
 			store: statestore.Typed[*statestore.SessionStore[K, A]](env.Store(name)), observed: env.Observed(n), watermark: env.Watermark(n), next: flow.SendChanges[window.SessionKey[K], A](flow.Guard(env, n, updater.sharing(next))), late: late,
+			rescaled: newClosedKeys(env, n, o.Emit, least, keys),
 		}
 		if s.updated = flow.SendChanges[window.SessionKey[K], A](pending.keeper(env)); o.Emit == window.OnUpdate {
 			s.updated = s.next
@@ -129,6 +130,7 @@ type sessionAggregation[K, A any] struct {
 	late       flow.Entry                                      // nil: late records are dropped
 	joined     []statestore.Row[A]                             // the sessions that the current record touches
 	closing    closeScanner
+	rescaled   *closedKeys[K]
 	headers    []processor.Header // of the record that closes sessions
 	close      func(key K, start, end int64, result A, timestamp int64) error
 }
@@ -143,7 +145,8 @@ func (s *sessionAggregation[K, A]) process(r *flow.Record) error {
 		return nil
 	}
 	open := s.observe(s.watermark.With(r.Timestamp))
-	if err := s.find(r, open); err != nil {
+	openForKey := s.rescaled.upTo(r.Key.(*K), open)
+	if err := s.find(r, openForKey); err != nil {
 		return err
 	}
 	now := session{r.Timestamp, r.Timestamp}
@@ -156,7 +159,7 @@ func (s *sessionAggregation[K, A]) process(r *flow.Record) error {
 			old.Value = s.updater.merged(s.merge, old.Value, j.Value)
 		}
 	}
-	if err := s.take(r, now, old, open); err != nil {
+	if err := s.take(r, now, old, openForKey); err != nil {
 		return err
 	}
 	if s.emit != window.OnClose {
@@ -266,6 +269,9 @@ func (s *sessionAggregation[K, A]) emitClosed(headers []processor.Header, open i
 }
 
 func (s *sessionAggregation[K, A]) sendClosed(key K, start, end int64, result A, _ int64) error {
+	if s.rescaled.upTo(&key, end) > end {
+		return nil // its old task has emitted it
+	}
 	return s.next(processor.Record[window.SessionKey[K], flow.Change[A]]{
 		Key: window.SessionKey[K]{Key: key, Start: start, End: end}, Value: flow.Change[A]{New: opt.Some(result)},
 		Timestamp: end, Headers: s.headers,

@@ -55,7 +55,7 @@ func (s *slidingAggregation[K, A]) process(r *flow.Record) error {
 		return nil
 	}
 	closed := s.observe(s.watermark.With(r.Timestamp))
-	if s.open = closed - s.size; r.Timestamp < s.open {
+	if s.open = s.rescaled.upTo(r.Key.(*K), closed) - s.size; r.Timestamp < s.open {
 		s.traceLate(r.Timestamp, true)
 		if s.late != nil {
 			return s.late(*r)

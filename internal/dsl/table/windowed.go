@@ -35,7 +35,7 @@ func AggregateTime[K, A any](in flow.Stream, op, name string, spec windowspec.Ti
 		stores = append(stores, addHiddenRows(plan.GraphOf(in.T), name, keys, spec))
 	}
 	w := &timeWindows[K, A]{
-		in: in, name: name, spec: spec, emit: o.Emit, updater: updater, nullKey: keys.IsNull, results: values,
+		in: in, name: name, spec: spec, emit: o.Emit, updater: updater, keys: keys, results: values,
 		need: &oldValueNeed{}, pending: pendingUpdatesFor(o.Emit),
 	}
 	out := in.ThenWithLate(op, name, opLate, flow.TypesOf[window.Key[K], A](), late, w.build, stores...)
@@ -74,7 +74,7 @@ type timeWindows[K, A any] struct {
 	spec    windowspec.Time
 	emit    window.EmitMode
 	updater Updater
-	nullKey func(K) bool // nil if K has no null
+	keys    serde.Serde[K]
 	results serde.Serde[A]
 	need    *oldValueNeed
 	pending *pendingUpdates
@@ -114,10 +114,10 @@ func (w *timeWindows[K, A]) newAggregation(env plan.Env, n *plan.Node, next, lat
 		next = flow.Guard(env, n, next)
 	}
 	t := &timeAggregation[K, A]{
-		here: flow.PlaceOf(env, n), env: env, node: n, nullKey: w.nullKey, emit: w.emit,
+		here: flow.PlaceOf(env, n), env: env, node: n, nullKey: w.keys.IsNull, emit: w.emit,
 		size: spec.SizeMs(), length: spec.LengthMs(), grace: spec.GraceMs(), advance: spec.AdvanceMs(), starts: windowStarts{spec: spec},
 		store: w.store(env), observed: env.Observed(n), watermark: env.Watermark(n),
-		next: flow.SendChanges[window.Key[K], A](next), late: late,
+		next: flow.SendChanges[window.Key[K], A](next), late: late, rescaled: newClosedKeys(env, n, w.emit, spec.GraceMs(), w.keys),
 	}
 	if spec.IsCalendar() {
 		t.calendar = &calendar{spec: spec}
@@ -206,6 +206,7 @@ type timeAggregation[K, A any] struct {
 	next           flow.Next[window.Key[K], flow.Change[A]]
 	late           flow.Entry // nil: late records are dropped
 	closing        closeScanner
+	rescaled       *closedKeys[K]
 	headers        []processor.Header // of the record that closes windows
 	close          func(key K, start int64, result A, timestamp int64) error
 }
@@ -229,7 +230,7 @@ func (t *timeAggregation[K, A]) process(r *flow.Record) error {
 		return nil
 	}
 	closed := t.observe(t.watermark.With(r.Timestamp))
-	if err := t.take(r, closed); err != nil {
+	if err := t.take(r, t.rescaled.upTo(r.Key.(*K), closed)); err != nil {
 		return err
 	}
 	if t.emit != window.OnClose {
@@ -355,8 +356,12 @@ func (t *timeAggregation[K, A]) emitClosed(headers []processor.Header, closed in
 }
 
 func (t *timeAggregation[K, A]) sendClosed(key K, start int64, result A, timestamp int64) error {
+	w := t.key(key, start)
+	if last := w.End + t.length - t.size - 1; t.rescaled.upTo(&key, last) > last {
+		return nil // its old task has emitted it
+	}
 	return t.next(processor.Record[window.Key[K], flow.Change[A]]{
-		Key: t.key(key, start), Value: flow.Change[A]{New: opt.Some(result)}, Timestamp: timestamp, Headers: t.headers,
+		Key: w, Value: flow.Change[A]{New: opt.Some(result)}, Timestamp: timestamp, Headers: t.headers,
 	})
 }
 

@@ -30,6 +30,9 @@ type Layout struct {
 	Outputs *Outputs `json:"outputs,omitempty"`
 	// ReachMs is [plan.Plan.LongestReach]; nil: the layout is from a release that did not describe the reach.
 	ReachMs *int64 `json:"reachMs,omitempty"`
+	// OwnTime is true if the program takes event times from the contents of records, or may do so. Nil: the layout is
+	// from a release that did not describe this, and that ignores Merged.
+	OwnTime *bool `json:"ownTime,omitempty"`
 
 	// Rescaled lists the inputs of stores that were rescaled since the last start.
 	Rescaled []string `json:"rescaled,omitempty"`
@@ -42,6 +45,8 @@ type Past struct {
 	// Grown has, by input topic and partition, the offset before which records were partitioned with an earlier
 	// partition count.
 	Grown map[string][]int64 `json:"grown,omitempty"`
+	// Merged has the times of windows in tasks that were merged.
+	Merged Merges `json:"merged,omitempty"`
 }
 
 // A Source is a topic that tasks read.

@@ -17,6 +17,7 @@ func Of(p *plan.Plan, known *topics.Set) *Layout {
 		Layout:  &Layout{Version: Version, Sources: map[string]Source{}, Internals: p.Internals(m), Groups: p.Copartitioned(m), ReachMs: new(p.LongestReach())},
 		readers: map[string]*plan.Node{}, writers: map[string]*plan.Node{},
 	}
+	d.OwnTime = new(slices.ContainsFunc(p.Subs, hasOwnTime))
 	for _, sub := range p.Subs {
 		for _, n := range sub.Nodes {
 			if n.Kind == plan.Sink && n.Internal {
@@ -53,6 +54,13 @@ func Of(p *plan.Plan, known *topics.Set) *Layout {
 		}
 	}
 	return d.Layout
+}
+
+// hasOwnTime reports whether a source of s takes its time from a field, or a processor may set the time of a watermark.
+func hasOwnTime(s *plan.Sub) bool {
+	return slices.ContainsFunc(s.Nodes, func(n *plan.Node) bool {
+		return n.Extracts || n.HasWatermark() && s.TimeRule(n).Provisional
+	})
 }
 
 type describer struct {

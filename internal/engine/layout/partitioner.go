@@ -14,8 +14,8 @@ import (
 
 // A Hash maps keys to partitions. It ignores the last Suffix bytes of a key.
 type Hash struct {
-	By     partitioning.Partitioner
-	Suffix int
+	By     partitioning.Partitioner `json:"by"`
+	Suffix int                      `json:"suffix,omitempty"`
 }
 
 // Hash returns the Hash that partitions keys as p describes.

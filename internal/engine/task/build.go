@@ -38,6 +38,9 @@ func New(cfg Config) (*Task, error) {
 	}
 	t.saved.fresh = len(cfg.Start) == 0
 	t.saved.restore(cfg.Start, t.inputs.byTopic, t.wall.now)
+	if t.saved.committed.isMerged() && cfg.MergedErr != nil {
+		return nil, fmt.Errorf("task %s needs the layout, which lists the windows that had closed before a rescale: %w", t.id, cfg.MergedErr)
+	}
 	t.saved.resumeStores(timedStores(t.stores))
 	t.resumeRewind()
 	for _, in := range t.inputs.all {

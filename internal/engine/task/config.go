@@ -20,6 +20,10 @@ type Config struct {
 	Matches plan.Matches
 	// Backlogs maps each backlog topic (see backlog.go) to its original topic, which is read only after the backlog.
 	Backlogs map[string]string
+	// Merged returns the times that keys had before rescales, by the name under which the time is committed. MergedErr
+	// is set if they could not be read. Both matter only if a rescale has merged several tasks into this one.
+	Merged    func(name string) plan.KeyTimes
+	MergedErr error
 	// Stores are the sub-topology's stores, open and restored. The task does not close them.
 	Stores []statestore.Core
 	Out    Outputs

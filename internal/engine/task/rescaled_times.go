@@ -11,6 +11,7 @@ import (
 type RescaledTimes struct {
 	partition map[string]int64 // by topic
 	stream    int64
+	latest    int64            // the highest stream time of the merged tasks
 	observed  map[uint64]int64 // nil: nothing was committed
 }
 
@@ -20,18 +21,10 @@ func RescaledTimesOf(metadata map[string]string) RescaledTimes {
 	for topic, text := range metadata {
 		if m, ok := decodeTimes(text); ok {
 			delete(m.observed, HashName(announcedName)) // specific to one input
-			h.join(RescaledTimes{map[string]int64{topic: m.partition}, m.stream, m.observed}, func(a, b int64) int64 { return max(a, b) })
+			h.join(RescaledTimes{map[string]int64{topic: m.partition}, m.stream, m.stream, m.observed}, func(a, b int64) int64 { return max(a, b) })
 		}
 	}
 	return h
-}
-
-// TimestampsDiffer reports whether offset metadata shows that the Kafka timestamps of an input are far from its event
-// times, as when history was loaded without its timestamps.
-func TimestampsDiffer(metadata string) bool {
-	m, _ := decodeTimes(metadata)
-	stamp := namedTimes(m.observed).of(stampName)
-	return stamp >= 0 && m.partition >= 0 && max(stamp-m.partition, m.partition-stamp) > plan.MostAheadMs
 }
 
 // Merge adds the times of another task. The earlier of two times wins, so that the merge makes no record late.
@@ -50,9 +43,9 @@ func (h *RescaledTimes) join(other RescaledTimes, choose func(a, b int64) int64)
 		return
 	}
 	if h.observed == nil {
-		*h = RescaledTimes{map[string]int64{}, other.stream, map[uint64]int64{}}
+		*h = RescaledTimes{map[string]int64{}, other.stream, other.latest, map[uint64]int64{}}
 	}
-	h.stream = choose(h.stream, other.stream)
+	h.stream, h.latest = choose(h.stream, other.stream), max(h.latest, other.latest)
 	joinTimes(h.partition, other.partition, choose)
 	joinTimes(h.observed, other.observed, choose)
 }
@@ -72,6 +65,51 @@ func (h RescaledTimes) Observed(step string) int64 {
 		return at
 	}
 	return plan.NoTime
+}
+
+// Beyond returns the latest time of h that has no counterpart in one of the merged tasks, because the task or one of
+// its operators had seen no record. It is negative if there is none.
+func (h RescaledTimes) Beyond(old RescaledTimes) int64 {
+	latest := int64(plan.NoTime)
+	if h.observed != nil && (old.observed == nil || old.stream < 0) {
+		latest = h.latest
+	}
+	for name, at := range old.observed {
+		if at == plan.NoTime {
+			latest = max(latest, h.observed[name])
+		}
+	}
+	return latest
+}
+
+// mergedName marks the commits of a task whose keys come from several tasks, as long as some keys are ahead of it. The
+// layout has the times of these keys. A reset removes the mark, and so invalidates them.
+const mergedName = "merged by a rescale"
+
+func (n namedTimes) isMerged() bool { return n.of(mergedName) != plan.NoTime }
+
+// IsMerged reports whether the times of keys in the layout apply to the task.
+func (h RescaledTimes) IsMerged() bool { return namedTimes(h.observed).isMerged() }
+
+// MarkMerged makes the times of keys in the layout apply to the task.
+func (h *RescaledTimes) MarkMerged() {
+	if h.observed != nil {
+		delete(h.observed, HashName(numberName)) // makes room; no moved row refers to a commit
+		h.observed[HashName(mergedName)] = 0
+	}
+}
+
+func (e env) ObservedByKey(n *plan.Node) plan.KeyTimes {
+	saved := &e.t.saved
+	if !saved.committed.isMerged() || e.t.cfg.Merged == nil {
+		return plan.KeyTimes{}
+	}
+	times := e.t.cfg.Merged(n.Name)
+	if times.Latest <= saved.committed.of(n.Name) {
+		return plan.KeyTimes{}
+	}
+	saved.observed(mergedName) // keeps the mark
+	return times
 }
 
 // Number returns the number of the last commit, or a negative value if it is unknown.

@@ -45,6 +45,7 @@ application does not start until you have run the same command again to completi
 	p.StringVar((*string)(&r.Partitioner), "partitioner", "", "`hash` that the input topics' producers use: murmur2 (default; Java, franz-go), crc32 (librdkafka), fnv1a (Sarama)")
 	p.BoolVar(&r.RewriteInputs, "rewrite-inputs", false, "delete and rewrite the input topics, as reducing partitions requires; stop their producers first")
 	p.BoolVar(&r.KeyedByRecord, "keyed-by-record", false, "confirm that the program's own stores are keyed by the record key; required if a single partition makes that impossible to check")
+	p.BoolVar(&r.OrderedByTimestamp, "ordered-by-timestamp", false, "confirm that the Kafka timestamps of unread records are in event-time order; required to merge partitions if the program sets event times itself")
 	p.DurationVar(&r.Settle, "settle", 330*time.Second, "how long to wait for running producers to notice the new partitions")
 	p.BoolVar(&r.DryRun, "dry-run", false, "check all rows, show what would be done, and change nothing")
 	p.BoolVar(&r.force, "force", false, "remove group members that have died and whose session has not timed out yet")

@@ -40,6 +40,7 @@ func TestAppRescale(t *testing.T) {
 	says("app rescale shop --partitions 4", "nothing has to move")
 	says("app reset shop", "is deleted")
 	says("app rescale shop --partitions 3", "no state to move")
-	says("app rescale shop --partitions 3 --rewrite-inputs", "orders input 4 3 1")
+	says("app rescale shop --partitions 3 --rewrite-inputs", "pass --ordered-by-timestamp")
+	says("app rescale shop --partitions 3 --rewrite-inputs --ordered-by-timestamp", "orders input 4 3 1")
 	runShop(t, f, dir, 2)()
 }
