@@ -147,6 +147,11 @@ func (c *compiler[T]) fail(format string, args ...any) {
 
 // condition registers a condition, and returns its number.
 func (c *compiler[T]) condition(cond condition[T]) int32 {
+	for _, stage := range cond.reads {
+		if _, ok := c.number[stage]; !ok && len(c.errs) == 0 {
+			c.fail("a condition reads stage %q, and the pattern has only %q", stage, c.stages)
+		}
+	}
 	c.conds = append(c.conds, cond)
 	return int32(len(c.conds) - 1)
 }

@@ -51,6 +51,7 @@ type stage[T any] struct {
 type condition[T any] struct {
 	alone []*test[T]
 	seen  func(T, Match[T]) bool // nil if the condition does not read the match
+	reads []string               // the stages that seen is declared to read
 	names []string               // set if the pattern was parsed from text
 }
 

@@ -26,6 +26,13 @@ func IfSeen[T any](where func(event T, m Match[T]) bool) Condition[T] {
 	return Condition[T]{condition[T]{seen: where}}
 }
 
+// Reading declares the stages whose events the condition reads. A pattern that uses the condition and lacks one of these
+// stages is invalid.
+func (c Condition[T]) Reading(stages ...string) Condition[T] {
+	c.c.reads = slices.Concat(c.c.reads, stages)
+	return c
+}
+
 // Parse reads a pattern from text, for example from a configuration file:
 //
 //	pattern, err := cep.Parse("failed{3} -> !reset -> succeeded & abroad within 10m", cep.Conditions[Login]{
@@ -316,6 +323,7 @@ func (p *parser[T]) conjunction(c condition[T]) condition[T] {
 // both returns the conjunction of a and b.
 func both[T any](a, b condition[T]) condition[T] {
 	c := condition[T]{alone: append(slices.Clip(a.alone), b.alone...), seen: b.seen, names: append(slices.Clip(a.names), b.names...)}
+	c.reads = slices.Concat(a.reads, b.reads)
 	if a.seen != nil && b.seen != nil {
 		c.seen = func(e T, m Match[T]) bool { return a.seen(e, m) && b.seen(e, m) }
 	} else if a.seen != nil {

@@ -185,3 +185,13 @@ end
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestAPatternMustHaveTheStagesThatItsConditionsRead(t *testing.T) {
+	conditions := Conditions[vEvent]{"a": If(kind("a")), "b": IfSeen(func(vEvent, Match[vEvent]) bool { return true }).Reading("first")}
+	if _, err := Parse("first:a -> a & b", conditions); err != nil {
+		t.Error(err)
+	}
+	if _, err := Parse("frist:a -> a & b", conditions); err == nil || !strings.Contains(err.Error(), `reads stage "first"`) {
+		t.Errorf("%v, want an error that names the stage", err)
+	}
+}
