@@ -15,6 +15,8 @@
 //	.Remove \          / .Merge
 //	            Full
 //
+// [Struct] runs several aggregators over the same values, each into a field of one struct.
+//
 // # Slices, maps and pointers
 //
 // An aggregator's functions may modify the aggregate that they receive, and may retain the value in it. They receive a
@@ -22,9 +24,9 @@
 //
 // # Results in JSON
 //
-// A [Ranking], [Distinct], [Estimate] or [Distribution] holds more state than its result. Its default serde encodes all
-// of that state, but its JSON contains only the result. A value that was read from JSON reports its result, and panics
-// if it is added to or merged.
+// A [Ranking], [Leaders], [Distinct], [Estimate] or [Distribution] holds more state than its result. Its default serde
+// encodes all of that state, but its JSON contains only the result. A value that was read from JSON reports its result,
+// and panics if it is added to or merged.
 package agg
 
 import (

@@ -48,6 +48,14 @@ func (b *bag) all(yield func(item) bool) {
 // nth returns the key at an index in sorted order, counting repeated keys. The index must be less than b.size().
 func (b *bag) nth(index int64) []byte { return b.root.nth(index) }
 
+// withPrefix returns the first item whose key begins with prefix.
+func (b *bag) withPrefix(prefix []byte) (it item, ok bool) {
+	if b != nil {
+		it, ok = b.root.seek(prefix)
+	}
+	return it, ok && bytes.HasPrefix(it.key, prefix)
+}
+
 // last returns the greatest key of a bag that is not empty.
 func (b *bag) last() []byte { return b.nth(b.size() - 1) }
 

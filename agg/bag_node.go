@@ -50,10 +50,7 @@ func (n *node) add(key []byte, by int64) (keys int) {
 			n.below[i].owned = false
 		}
 	}
-	i := len(n.below) - 1
-	for i > 0 && n.below[i].from > string(key) {
-		i--
-	}
+	i := n.childFor(key)
 	child := &n.below[i]
 	n.total -= child.total
 	keys = child.add(key, by)
@@ -63,6 +60,28 @@ func (n *node) add(key []byte, by int64) (keys int) {
 		n.below = slices.Insert(n.below, i+1, right)
 	}
 	return keys
+}
+
+// childFor returns the index of the child of a branch in which key belongs.
+func (n *node) childFor(key []byte) int {
+	i := len(n.below) - 1
+	for i > 0 && n.below[i].from > string(key) {
+		i--
+	}
+	return i
+}
+
+// seek returns the first item whose key is not less than key.
+func (n *node) seek(key []byte) (it item, ok bool) {
+	if n.below != nil {
+		for i := n.childFor(key); i < len(n.below) && !ok; i++ {
+			it, ok = n.below[i].seek(key)
+		}
+	} else if from, _, _ := n.find(key); from < len(n.items) {
+		it, _ = cutItem(n.items[from:])
+		ok = true
+	}
+	return it, ok
 }
 
 // addItem is add for a leaf.

@@ -108,6 +108,11 @@ func (r *report) parts() []binaryValue {
 	return []binaryValue{&r.Top, &r.Distinct, &r.Estimate, &r.Spread}
 }
 
+func leadersOf(v ...int64) []binaryValue {
+	tenths := func(x int64) float64 { return float64(x) / 10 }
+	return []binaryValue{new(fold(agg.TopBy(2, driver, self), v...)), new(fold(agg.TopBy(2, driver, tenths), v...))}
+}
+
 func manyValues() []int64 {
 	values := make([]int64, 200)
 	for i := range values {
@@ -118,13 +123,15 @@ func manyValues() []int64 {
 
 func TestStoredBytesStayAsTheyAre(t *testing.T) {
 	few, many := reportOf(5, 5), reportOf(manyValues()...)
-	parts := append(few.parts(), &many.Estimate)
+	parts := append(append(few.parts(), &many.Estimate), leadersOf(5, 5)...)
 	for i, want := range []string{
 		"010202107ffffffffffffffa0000000000000005",
 		"0102080000000000000005",
 		"01db32b6e04f53b37c",
 		"01013fe0000000000000020400030050",
 		"02a1016d0152015101b8029204ff6c01800181024202ff5b0182027701ff9701",
+		"0102020c033130357ffffffffffffff5",
+		"0102020c03313035400fffffffffffff",
 	} {
 		b, _ := parts[i].MarshalBinary()
 		if got := hex.EncodeToString(b[:min(len(b), 32)]); got != want {
@@ -140,8 +147,12 @@ func FuzzStoredAggregates(f *testing.F) {
 			f.Add(b)
 		}
 	}
+	for _, p := range leadersOf(-1, 1, 121, 5) {
+		b, _ := p.MarshalBinary()
+		f.Add(b)
+	}
 	f.Fuzz(func(t *testing.T, src []byte) {
-		for _, p := range new(report).parts() {
+		for _, p := range append(new(report).parts(), leadersOf()...) {
 			if p.UnmarshalBinary(src) != nil {
 				continue
 			}

@@ -73,3 +73,24 @@ func ExampleInPlace() {
 	fmt.Println(before, after)
 	// Output: map[tea:5] map[cup:9 tea:5]
 }
+
+func ExampleTopBy() {
+	bestsellers := agg.TopBy(2, func(o Order) string { return o.Product }, Order.Total)
+	fmt.Println(aggregate(bestsellers, Order{"tea", 5}, Order{"pot", 7}, Order{"cup", 9}, Order{"tea", 4}).Values())
+	// Output: [{cup 9} {tea 9}]
+}
+
+func ExampleStruct() {
+	type Stats struct {
+		Orders, Revenue int64
+		Best            agg.Leaders[string, int64]
+	}
+	stats := agg.Struct(func(s *Stats, f *agg.Fields[Order]) {
+		f.Set(&s.Orders, agg.Count[Order]())
+		f.Set(&s.Revenue, agg.Sum(Order.Total))
+		f.Set(&s.Best, agg.TopBy(1, func(o Order) string { return o.Product }, Order.Total))
+	})
+	s := aggregate(stats, Order{"tea", 5}, Order{"cup", 8}, Order{"tea", 4})
+	fmt.Println(s.Orders, s.Revenue, s.Best.Values())
+	// Output: 3 17 [{tea 9}]
+}

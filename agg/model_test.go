@@ -185,6 +185,7 @@ func TestARecordDoesNotCopyTheWholeAggregate(t *testing.T) {
 	for name, n := range map[string]uint64{
 		"TopRows": bytesPerRecord(agg.TopRows(3, self)), "DistinctCount": bytesPerRecord(agg.DistinctCount(self)),
 		"Quantiles": bytesPerRecord(agg.Quantiles(self)), "ApproxDistinctCount": bytesPerRecord(agg.ApproxDistinctCount(self)),
+		"TopBy": bytesPerRecord(agg.TopBy(3, self, self)) / 2, // it has two trees
 	} {
 		if n > 6000 {
 			t.Errorf("%s allocates %d bytes per record", name, n)

@@ -42,17 +42,17 @@ func minus[N Number](a, b N) (difference N, wrapped bool) { return a - b, (a-b >
 
 func fitting[N Number](sum N, wrapped bool) N {
 	if wrapped {
-		panic(overflowError(reflect.TypeFor[N]()))
+		panic(overflowError("Sum", reflect.TypeFor[N]()))
 	}
 	return sum
 }
 
-func overflowError(t reflect.Type) error {
+func overflowError(maker string, t reflect.Type) error {
 	cure := "int64"
 	if t.Bits() == 64 {
 		cure = "float64, or larger units"
 	}
-	return fmt.Errorf("agg.Sum: the sum overflows %v: let its function return %s", t, cure)
+	return fmt.Errorf("agg.%s: the sum overflows %v: let its function return %s", maker, t, cure)
 }
 
 func floatSum[V any, N Number](f func(V) N, bits int) Full[V, N] {

@@ -4,6 +4,7 @@ package agg
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -21,7 +22,8 @@ import (
 // their encoded bytes, so the result does not depend on the order of the records. A NaN is the lowest score. Null
 // values are skipped.
 //
-// Top discards all other values, so it cannot remove one. For the groups of a table use [TopRows].
+// Top discards all other values, so it cannot remove one. For the groups of a table use [TopRows], and to
+// rank sums use [TopBy].
 func Top[V any, N Number](n int, score func(V) N) Mergeable[V, Ranking[V]] {
 	k, err := newRanker(n, score)
 	add := func(r Ranking[V], v V) Ranking[V] { return k.trim(k.add(r, v, 1)) }
@@ -56,10 +58,14 @@ type ranker[V any] struct {
 
 func newRanker[V any, N Number](n int, score func(V) N) (*ranker[V], error) {
 	values, err := serdeOf[V]()
+	return &ranker[V]{n: int64(n), values: values, place: func(v V) uint64 { return ^ascending(score(v)) }}, cmp.Or(checkTop(n), err)
+}
+
+func checkTop(n int) error {
 	if n < 1 || n > maxTop {
-		err = fmt.Errorf("n is %d, want 1 to %d", n, maxTop)
+		return fmt.Errorf("n is %d, want 1 to %d", n, maxTop)
 	}
-	return &ranker[V]{n: int64(n), values: values, place: func(v V) uint64 { return ^ascending(score(v)) }}, err
+	return nil
 }
 
 // ascending maps the numbers of one type to unsigned ones in the same order.
@@ -76,6 +82,21 @@ func ascending[N Number](x N) uint64 {
 		return ^math.Float64bits(f)
 	default:
 		return math.Float64bits(f) | sign
+	}
+}
+
+// fromAscending is the inverse of ascending.
+func fromAscending[N Number](x uint64) N {
+	const sign = 1 << 63
+	switch one := N(1); {
+	case -one > 0:
+		return N(x)
+	case one/2 == 0:
+		return N(int64(x ^ sign))
+	case x&sign == 0:
+		return N(math.Float64frombits(^x))
+	default:
+		return N(math.Float64frombits(x ^ sign))
 	}
 }
 

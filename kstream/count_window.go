@@ -4,6 +4,7 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/dsl/aggtraits"
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
@@ -73,7 +74,7 @@ func (w *CountWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...kta
 // windows that contain it.
 func (w *CountWindowed[K, V]) Aggregate[A any](name string, a agg.Any[V, A], options ...ktable.OptionFor[A]) *ktable.KTable[window.CountKey[K], A] {
 	var join table.Merging[A]
-	if m, ok := a.(agg.WithMerge[V, A]); ok {
+	if m, ok := a.(agg.WithMerge[V, A]); ok && aggtraits.Of[V, A](a).MergeErr == nil {
 		join = panes(m)
 	}
 	return (*ktable.KTable[window.CountKey[K], A])(table.AggregateCount[K, A](w.stream, "aggregate", name, w.spec, aggregate(a), join, table.GatherWith(w.emit, options)))

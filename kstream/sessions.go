@@ -4,6 +4,7 @@ package kstream
 
 import (
 	"github.com/millrace/millrace/agg"
+	"github.com/millrace/millrace/internal/dsl/aggtraits"
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/dsl/table"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
@@ -58,6 +59,7 @@ func (w *SessionWindowed[K, V]) Reduce(name string, f func(V, V) V, options ...k
 
 // Aggregate aggregates the values of each session, in a store of that name. The aggregator must be able to merge.
 func (w *SessionWindowed[K, V]) Aggregate[A any](name string, a agg.WithMerge[V, A], options ...ktable.OptionFor[A]) *ktable.KTable[window.SessionKey[K], A] {
+	flow.Check(w.stream.T, aggtraits.Of[V, A](a).MergeErr)
 	init := func() opt.V[A] { return opt.Some(a.Init()) }
 	return (*ktable.KTable[window.SessionKey[K], A])(table.AggregateSession[K, A](w.stream, "aggregate", name, w.spec, lateStream(w.late), init, aggregate(a), a.Combine, table.GatherWith(w.emit, options)))
 }

@@ -56,7 +56,7 @@ func aggregate[V, A any](a agg.Any[V, A]) table.Updater {
 	}
 	traits := aggtraits.Of[V, A](a)
 	updater := table.Updater{Result: statestore.TypeOf[A](), Check: traits.Check, IgnoresOrder: traits.IgnoresOrder, Next: next}
-	if m, ok := a.(agg.WithMerge[V, A]); ok {
+	if m, ok := a.(agg.WithMerge[V, A]); ok && traits.MergeErr == nil {
 		if updater.MergePartial = reducing(m.Combine); traits.IgnoresOrder && !traits.Narrow {
 			updater.Merge = updater.MergePartial
 		}

@@ -32,6 +32,8 @@ type Traits[V, A any] struct {
 	Err error
 	// JSONErr is the reason why the aggregates cannot be stored as JSON, or nil.
 	JSONErr error
+	// MergeErr and RemoveErr are the reasons why an aggregator of agg.Struct lacks an ability that its type has, or nil.
+	MergeErr, RemoveErr error
 }
 
 // Check returns an error if the aggregator is invalid, or if the serde with that name cannot store its aggregates.

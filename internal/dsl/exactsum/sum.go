@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/serde"
 )
@@ -19,6 +20,7 @@ type Sum struct {
 	result    float64   // as of the last call of Resume or Rounded
 	parts     []float64 // sum of the finite values as a Shewchuk expansion: non-zero, ascending in magnitude, non-overlapping
 	nonFinite [3]int64  // how many values are NaN, +Inf and -Inf
+	fields    []Sum     // see [Sum.Field]; if there are any, the other members are unused
 }
 
 // unknownCount is used in Sum.nonFinite when a sum resumes from a NaN or an infinity, and does not know how many values
@@ -27,8 +29,27 @@ const unknownCount = 1 << 60
 
 // Set makes s a copy of from, reusing the memory of s.
 func (s *Sum) Set(from Sum) {
-	from.parts = append(s.parts[:0], from.parts...)
+	fields := slices.Grow(s.fields[:0], len(from.fields))[:len(from.fields)]
+	for i := range fields {
+		fields[i].Set(from.fields[i])
+	}
+	from.parts, from.fields = append(s.parts[:0], from.parts...), fields
 	*s = from
+}
+
+// Field returns the i-th sum of an aggregate that has several. The pointer is valid until the next call.
+func (s *Sum) Field(i int) *Sum {
+	for len(s.fields) <= i {
+		s.fields = append(s.fields, Sum{})
+	}
+	return &s.fields[i]
+}
+
+// Merge adds the finite values of other. It panics as Add does.
+func (s *Sum) Merge(other Sum) {
+	for _, part := range other.parts {
+		s.Add(part)
+	}
 }
 
 // Resume prepares s to continue from a stored result. If the last result of s differs, s is reset to the stored one.
@@ -134,10 +155,19 @@ func (s *Sum) nearest() float64 {
 
 // Redundant reports whether the rounded result is exact, so that s need not be stored.
 func (s *Sum) Redundant() bool {
+	for i := range s.fields {
+		if !s.fields[i].Redundant() {
+			return false
+		}
+	}
 	return s.nonFinite == [3]int64{} && (len(s.parts) == 0 || len(s.parts) == 1 && s.parts[0] == s.result)
 }
 
-const format = 1
+// The first byte of a stored Sum.
+const (
+	formatSingle = 1
+	formatFields = 2
+)
 
 var errDamaged = errors.New("the bytes are not a valid exact sum")
 
@@ -145,7 +175,10 @@ var errDamaged = errors.New("the bytes are not a valid exact sum")
 var Serde = serde.Serde[Sum]{Name: "exact-sum", Append: appendSum, Decode: decodeSum}
 
 func appendSum(dst []byte, s Sum) ([]byte, error) {
-	dst = append(dst, format)
+	if len(s.fields) > 0 {
+		return appendFields(dst, s.fields), nil
+	}
+	dst = append(dst, formatSingle)
 	for _, n := range s.nonFinite {
 		dst = binary.AppendUvarint(dst, uint64(n))
 	}
@@ -157,7 +190,10 @@ func appendSum(dst []byte, s Sum) ([]byte, error) {
 }
 
 func decodeSum(src []byte) (s Sum, _ error) {
-	if len(src) == 0 || src[0] != format {
+	if len(src) > 1 && src[0] == formatFields {
+		return decodeFields(src[1:])
+	}
+	if len(src) == 0 || src[0] != formatSingle {
 		return s, errDamaged
 	}
 	src = src[1:]
@@ -176,5 +212,30 @@ func decodeSum(src []byte) (s Sum, _ error) {
 		floats[i] = math.Float64frombits(binary.BigEndian.Uint64(src[8*i:]))
 	}
 	s.result, s.parts = floats[0], floats[1:]
+	return s, nil
+}
+
+func appendFields(dst []byte, fields []Sum) []byte {
+	dst = append(dst, formatFields)
+	for _, field := range fields {
+		at := len(dst)
+		dst, _ = appendSum(append(dst, 0, 0, 0, 0), field) // never fails
+		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
+	}
+	return dst
+}
+
+func decodeFields(src []byte) (s Sum, _ error) {
+	for len(src) > 0 {
+		if len(src) < 4 || int64(binary.BigEndian.Uint32(src)) > int64(len(src)-4) {
+			return s, errDamaged
+		}
+		end := 4 + int(binary.BigEndian.Uint32(src))
+		field, err := decodeSum(src[4:end])
+		if err != nil {
+			return s, err
+		}
+		s.fields, src = append(s.fields, field), src[end:]
+	}
 	return s, nil
 }

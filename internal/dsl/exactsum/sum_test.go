@@ -3,6 +3,7 @@
 package exactsum
 
 import (
+	"encoding/hex"
 	"math"
 	"math/big"
 	"math/rand/v2"
@@ -62,5 +63,32 @@ func TestAResultWithoutItsSumIsTakenToBeExact(t *testing.T) {
 	s.Remove(math.NaN())
 	if got := s.Rounded(64); !math.IsNaN(got) {
 		t.Errorf("got %v, want NaN: the other values are unknown", got)
+	}
+}
+
+func FuzzSerde(f *testing.F) {
+	var s Sum
+	s.Field(1).Field(0).Add(0.1)
+	b, _ := Serde.Encode(s)
+	f.Add(b)
+	f.Fuzz(func(t *testing.T, src []byte) {
+		s, err := Serde.Decode(src)
+		if err != nil {
+			return
+		}
+		first, _ := Serde.Encode(s)
+		s, err = Serde.Decode(first)
+		if second, _ := Serde.Encode(s); err != nil || !slices.Equal(first, second) {
+			t.Fatalf("%x comes back as %x, %v", first, second, err)
+		}
+	})
+}
+
+func TestTheStoredBytesOfFieldsStayAsTheyAre(t *testing.T) {
+	var s Sum
+	s.Field(1).Resume(2)
+	const want = "02" + "0000000c" + "01000000" + "0000000000000000" + "00000014" + "01000000" + "4000000000000000" + "4000000000000000"
+	if b, _ := Serde.Encode(s); hex.EncodeToString(b) != want {
+		t.Errorf("got %x, want %s", b, want)
 	}
 }

@@ -4,6 +4,7 @@ package table
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/millrace/millrace/agg"
@@ -138,7 +139,8 @@ func regroup[V, A any](a agg.WithRemove[V, A]) Updater {
 		return old
 	}
 	traits := aggtraits.Of[V, A](a)
-	updater := Updater{Result: statestore.TypeOf[A](), Check: traits.Check, Next: UpdateOf(next)}
+	check := func(encoding string) error { return errors.Join(traits.RemoveErr, traits.Check(encoding)) }
+	updater := Updater{Result: statestore.TypeOf[A](), Check: check, Next: UpdateOf(next)}
 	if change := traits.Exact; change != nil {
 		updater.Exact = func(now, old any, sum *exactsum.Sum, value any) bool {
 			switch c := value.(*flow.Change[V]); {
