@@ -33,7 +33,7 @@ func (s *KStream[K, V]) MapHeaders[H ~[]processor.Header](f func(K, V, processor
 // MapValuesWithHeaders is like [KStream.MapValuesWithKey], but f also receives the headers.
 func (s *KStream[K, V]) MapValuesWithHeaders[V2 any](f func(K, V, processor.Headers) V2) *KStream[K, V2] {
 	needFunction(s.end().T, "MapValuesWithHeaders", f != nil)
-	out := mapped(*s.end(), "map-values", nil, statestore.TypeOf[V2](), func(r flow.Record, _, value any) {
+	out := s.end().Map("map-values", nil, statestore.TypeOf[V2](), func(r flow.Record, _, value any) {
 		*value.(*V2) = f(*r.Key.(*K), *r.Value.(*V), slices.Clip(r.Headers))
 	})
 	out.Node.Use = plan.Use{Forgets: true, TakesHeaders: true}

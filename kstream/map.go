@@ -11,7 +11,7 @@ import (
 // Map replaces the key and the value of each record. The key changes, so a grouping or join that follows repartitions
 // the stream: see [Named].
 func (s *KStream[K, V]) Map[K2, V2 any](f func(K, V) (K2, V2)) *KStream[K2, V2] {
-	return streamAt[K2, V2](mapped(*s.end(), "map", statestore.TypeOf[K2](), statestore.TypeOf[V2](), func(r flow.Record, key, value any) {
+	return streamAt[K2, V2](s.end().Map("map", statestore.TypeOf[K2](), statestore.TypeOf[V2](), func(r flow.Record, key, value any) {
 		*key.(*K2), *value.(*V2) = f(*r.Key.(*K), *r.Value.(*V))
 	}))
 }
@@ -35,11 +35,11 @@ func (s *KStream[K, V]) SelectKey[K2 any](f func(K, V) K2) *KStream[K2, V] {
 }
 
 func selectKey[K, V, K2 any](s flow.Stream, f func(K, V) K2) flow.Stream {
-	return mapped(s, "select-key", statestore.TypeOf[K2](), nil, func(r flow.Record, key, _ any) { *key.(*K2) = f(*r.Key.(*K), *r.Value.(*V)) })
+	return s.Map("select-key", statestore.TypeOf[K2](), nil, func(r flow.Record, key, _ any) { *key.(*K2) = f(*r.Key.(*K), *r.Value.(*V)) })
 }
 
 func mapValues(s flow.Stream, value *statestore.Type, f func(r flow.Record, key, value any)) flow.Stream {
-	out := mapped(s, "map-values", nil, value, f)
+	out := s.Map("map-values", nil, value, f)
 	out.Node.Use.DigestsValues = pointers.None(value.Reflect())
 	return out
 }

@@ -3,13 +3,10 @@
 package kstream
 
 import (
-	"cmp"
-
 	"github.com/millrace/millrace/internal/dsl/flow"
 	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/statestore"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/serde"
 )
@@ -70,36 +67,6 @@ func filtered(s *flow.Stream, op string, keep func(flow.Record) bool) *flow.Stre
 	})
 	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
 	return new(out.Like(*s))
-}
-
-// mapped adds an operator that turns each record into one record. key and value are the types of the parts that f
-// replaces, or nil for a part that stays. f writes the new parts through the pointers that it receives.
-func mapped(s flow.Stream, op string, key, value *statestore.Type, f func(r flow.Record, key, value any)) flow.Stream {
-	types := flow.Types{Key: cmp.Or(key, s.Key), Value: cmp.Or(value, s.Value)}
-	out := s.ThenDirect(op, "", types, func(env plan.Env, n *plan.Node, next flow.Entry) (self flow.Entry) {
-		here, newKey, newValue := flow.PlaceOf(env, n), types.Key.New(), types.Value.New()
-		return func(r flow.Record) error {
-			if here.Diverts() {
-				return here.Trace(r, self)
-			}
-			here.Enter()
-			if f(r, newKey, newValue); key != nil {
-				r.Key = newKey
-			}
-			if value != nil {
-				r.Value = newValue
-			}
-			return next(r)
-		}
-	})
-	out.Node.Use = plan.Use{Forgets: true, BorrowsHeaders: true}
-	if out.Rekeyed = out.Rekeyed || key != nil; key == nil {
-		out.Keys = s.Keys
-	}
-	if value == nil {
-		out.Values = s.Values
-	}
-	return out
 }
 
 // flattened adds an operator that turns each record into any number of records.

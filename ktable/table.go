@@ -35,6 +35,21 @@ func FromWith[K, V any](t *processor.Topology, name string, in topic.Topic[K, V]
 // compacted topic holds a copy of the table.
 func (t *KTable[K, V]) To(out topic.Topic[K, V]) { (*table.Table)(t).To(topicdef.Erase(out)) }
 
+// MapTo writes one record for each new value of a row, with the key and the value that f returns. Use it for the results
+// of windows, which become readable if f moves the window's bounds from the key into the value:
+//
+//	minutes.MapTo(Minutes, func(w window.Key[string], rides int64) (string, Minute) {
+//		return w.Key, Minute{w.StartTime(), rides}
+//	})
+//
+// The topic is a stream of results, and no copy of the table: a deletion writes nothing, and a missing topic is not
+// created compacted. To see deletions, use [KTable.To] or kstream.FromTable.
+func (t *KTable[K, V]) MapTo[K2, V2 any](out topic.Topic[K2, V2], f func(K, V) (K2, V2)) {
+	(*table.Table)(t).MapTo(topicdef.Erase(out), flow.TypesOf[K2, V2](), func(r flow.Record, key, value any) {
+		*key.(*K2), *value.(*V2) = f(*r.Key.(*K), *r.Value.(*V))
+	})
+}
+
 // Filter returns the table of the rows for which keep returns true. A row that stops matching is deleted from the
 // result. With [Store] the result has a store of its own.
 func (t *KTable[K, V]) Filter(keep func(K, V) bool, options ...OptionFor[V]) *KTable[K, V] {

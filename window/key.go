@@ -20,12 +20,26 @@ type Key[K any] struct {
 	Start, End int64
 }
 
+// StartTime returns Start as a time in UTC.
+func (k Key[K]) StartTime() time.Time { return utc(k.Start) }
+
+// EndTime returns End as a time in UTC.
+func (k Key[K]) EndTime() time.Time { return utc(k.End) }
+
+func utc(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
+
 // A SessionKey is a key in a session. Start and End are the timestamps of the session's first and last record, in ms
 // since the Unix epoch.
 type SessionKey[K any] struct {
 	Key        K
 	Start, End int64
 }
+
+// StartTime returns Start as a time in UTC.
+func (k SessionKey[K]) StartTime() time.Time { return utc(k.Start) }
+
+// EndTime returns End as a time in UTC.
+func (k SessionKey[K]) EndTime() time.Time { return utc(k.End) }
 
 // TimeKey returns the serde of keys in windows of one size. As in Kafka Streams, it writes the key and then the
 // window's start, as 8 bytes, big endian. The size is not written, and decoding needs it to compute End.

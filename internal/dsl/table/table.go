@@ -99,3 +99,18 @@ func (t *Table) OwnStore() *plan.Store { return t.own }
 
 // To writes each change of the table to a topic.
 func (t *Table) To(out *topicdef.Untyped) { t.changes.TableSink(out) }
+
+// MapTo writes the new values of the table's rows to a topic, after f has mapped them as in [flow.Stream.Map].
+func (t *Table) MapTo(out *topicdef.Untyped, types flow.Types, f func(r flow.Record, key, value any)) {
+	rows := t.changes.Then(plan.TableChanges, "", t.changes.Types, func(_ plan.Env, _ *plan.Node, next flow.Entry) flow.Entry {
+		return func(r flow.Record) error {
+			if r.Old = nil; r.Value == nil {
+				return nil
+			}
+			return next(r)
+		}
+	})
+	rows.Node.Use = plan.Use{PassesValues: true, BorrowsKeys: true, BorrowsHeaders: true}
+	flow.CheckTopic(rows.T, out)
+	rows.Map("map", types.Key, types.Value, f).Sink(out.Name, false, out.Keys, out.Values)
+}
