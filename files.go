@@ -123,6 +123,7 @@ func logUnbound(log *slog.Logger, job *filetopic.Job) {
 // on returns c for a run that is alone on b, without the settings that tie it to a cluster, to stores or to the clock.
 func (c Config) on(b *broker.Broker) Config {
 	e := &c.Engine
+	c.OnStart = nil // its work belongs to the live run
 	c.Brokers, e.Dial, e.TLS, e.SASL, e.Client, e.ReplicationFactor = b.Bootstrap(), b.Dial, nil, processor.SASL{}, nil, 0
 	e.Stores, e.Standbys, e.StayOnClose, e.SourceIdleness, e.EmitInterval, e.OnFailure = nil, 0, false, 0, 0, processor.StopApp
 	return c

@@ -62,6 +62,28 @@ func (i *Instance) serveConsole(cfg Config, queries *processor.Queries) error {
 	return err
 }
 
+// Handle serves an endpoint of the program at the HTTP address, beside the console. The pattern is that of an
+// [http.ServeMux]. Requests need the same token as the console, and those that a browser sends for another site may
+// only read. A response must be written within a minute, unless h extends that with an [http.ResponseController].
+//
+// At a shutdown, new requests get the status 503, and running ones have 3 s before their contexts end. Handle returns
+// an error if there is no HTTP address, or if the pattern is invalid or conflicts with another.
+func (i *Instance) Handle(pattern string, h http.Handler) error {
+	c := i.pages.Load()
+	switch {
+	case c == nil:
+		return fmt.Errorf("serve %q: there is no HTTP address: set --http or Config.HTTP", pattern)
+	case h == nil:
+		return fmt.Errorf("serve %q: the handler is nil", pattern)
+	case monitor.Hides(pattern):
+		return fmt.Errorf("serve %q: the instance serves this path itself", pattern)
+	}
+	if err := c.Handle(pattern, i.guests.serving(h)); err != nil {
+		return fmt.Errorf("serve %q: %w", pattern, err)
+	}
+	return nil
+}
+
 // serveHTTP passes a request to the console, or returns 503 while the application starts.
 func (i *Instance) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	if c := i.pages.Load(); c != nil {

@@ -56,8 +56,8 @@ const closeBound = 30 * time.Second
 // memory limit.
 func Main(t *processor.Topology) { MainWith(t, Config{}) }
 
-// MainWith is [Main] with a Config. Use it for settings that have no flag, such as error policies, and to change the
-// defaults of flags.
+// MainWith is [Main] with a Config. Use it for settings that have no flag, such as error policies, to change the
+// defaults of flags, and to get the running instance with Config.OnStart.
 func MainWith(t *processor.Topology, cfg Config) {
 	s := settings{Config: cfg}
 	name := t.ApplicationID()

@@ -56,6 +56,11 @@ type Config struct {
 	HTTP string
 	// HTTPTLS is the server configuration that encrypts the HTTP address. Default: plain HTTP.
 	HTTPTLS *tls.Config
+	// OnStart gives a program that calls [MainWith] or [Run] its running instance, for endpoints ([Instance.Handle]) and
+	// other work of its own. It runs in its own goroutine, and may return at once or when ctx ends, which is at the
+	// start of the shutdown. The instance keeps running until OnStart has returned, for at most 10 s. An error shuts the
+	// instance down, and is returned by [Instance.Close]. Runs over files and trials do not call it. Default: none.
+	OnStart func(ctx context.Context, in *Instance) error
 	// httpOrFree falls back to any free port if the port of HTTP is in use.
 	httpOrFree bool
 	// Engine has all other settings. Start fills in Engine.Brokers and Engine.Dial, and Engine.Stores if that is nil.
@@ -74,6 +79,7 @@ type Instance struct {
 	ready  atomic.Pointer[processor.App]   // App, once it has started
 	pages  atomic.Pointer[console.Console] // the console, once it has started
 	client watchdog.Opener
+	guests *guests
 	tables []string // the topics that are created compacted
 	// control is Config.Control.
 	control bool
@@ -88,14 +94,21 @@ func Start(ctx context.Context, t *processor.Topology, cfg Config) (*Instance, e
 	if err := t.Check(); err != nil {
 		return nil, err
 	}
-	i := &Instance{tables: plan.TableTopics(plan.GraphOf(t).Nodes)}
-	if err := i.start(ctx, t, cfg); err != nil {
+	// The application outlives ctx until the program's own code has stopped, so that this code can still query it.
+	running, stopApp := context.WithCancel(context.WithoutCancel(ctx))
+	i := &Instance{tables: plan.TableTopics(plan.GraphOf(t).Nodes), guests: newGuests(running, stopApp)}
+	if err := i.start(ctx, running, t, cfg); err != nil {
 		return nil, errors.Join(err, i.Close(ctx))
 	}
+	if cfg.OnStart != nil {
+		i.guests.run(func(ctx context.Context) error { return cfg.OnStart(ctx, i) })
+	}
+	i.guests.stopWith(ctx)
 	return i, nil
 }
 
-func (i *Instance) start(ctx context.Context, t *processor.Topology, cfg Config) error {
+// start does the work of Start. ctx bounds the start, and the end of running closes the application.
+func (i *Instance) start(ctx, running context.Context, t *processor.Topology, cfg Config) error {
 	engine := cfg.Engine
 	engine.Brokers = cfg.Brokers
 	if engine.Logger == nil {
@@ -129,7 +142,7 @@ func (i *Instance) start(ctx context.Context, t *processor.Topology, cfg Config)
 		i.stores = Stores(cfg.Data)
 		engine.Stores = i.stores
 	}
-	if i.App, err = processor.Start(ctx, t, engine); err != nil {
+	if i.App, err = processor.Start(running, t, engine); err != nil {
 		return err
 	}
 	if registry != nil {
@@ -252,14 +265,16 @@ func (i *Instance) ConsoleURL() string {
 	return i.http.URL()
 }
 
-// Close commits and stops the topology, then closes the stores and the bundled broker. ctx bounds the wait for the
-// commit. Close returns all errors, joined. A second call does nothing. App.Err can still be called afterwards.
+// Close ends the requests to [Instance.Handle] and Config.OnStart, commits and stops the topology, and then closes the
+// stores and the bundled broker. ctx bounds the waits. Close returns all errors, joined. A second call does nothing.
+// App.Err can still be called afterwards.
 func (i *Instance) Close(ctx context.Context) error {
 	if i.closed {
 		return nil
 	}
 	i.closed = true
-	var errs []error
+	defer i.guests.release()
+	errs := []error{i.guests.stop(ctx)}
 	if c := i.pages.Load(); c != nil {
 		c.Close()
 	}

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -54,6 +55,12 @@ type Checks struct {
 }
 
 const consolePattern = "/"
+
+// Hides reports whether a pattern of an [http.ServeMux] names a path that never reaches Checks.Console.
+func Hides(pattern string) bool {
+	_, path, _ := strings.Cut(pattern, "/")
+	return path == "metrics" || path == "healthz" || path == "readyz"
+}
 
 // NewRegistry returns a registry with the metrics of the process and of the Go runtime.
 func NewRegistry() *prometheus.Registry {
