@@ -10,6 +10,8 @@
 // their minute. The last record for a minute in the output topic is the final result. A returned product is a sale with
 // a negative number of pieces.
 //
+// This shape spreads the work over all partitions. If one task can take all sales, agg.TopBy is simpler.
+//
 // After a day, a ranking is deleted from the store, and a tombstone is written to the topic.
 package main
 
@@ -54,8 +56,6 @@ func topology() *processor.Topology {
 	return t
 }
 
-func minute(w window.Key[string], _ Sale) string {
-	return time.UnixMilli(w.Start).UTC().Format(time.RFC3339)
-}
+func minute(w window.Key[string], _ Sale) string { return w.StartTime().Format(time.RFC3339) }
 
 func main() { millrace.Main(topology()) }

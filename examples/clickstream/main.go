@@ -22,7 +22,6 @@ import (
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -42,24 +41,20 @@ var pages = agg.Of(
 
 func topology() *processor.Topology {
 	t := processor.NewTopology("clickstream")
-	visits := kstream.From(t, Clicks).
+	kstream.From(t, Clicks).
 		GroupByKey().
 		Sessions(window.Session(30*time.Minute).Grace(15*time.Minute)).
 		Emit(window.OnClose).
 		// Keep visits in the store for a day, so that they are still emitted if no clicks arrive for that long.
-		Aggregate("visits", pages, ktable.Retention(24*time.Hour))
-	kstream.FromTable(visits).
-		Map(func(visit window.SessionKey[string], seen opt.V[[]string]) (string, string) {
-			return visit.Key, summary(visit, seen.Value)
-		}).
-		To(Visits)
+		Aggregate("visits", pages, ktable.Retention(24*time.Hour)).
+		MapTo(Visits, summary)
 	return t
 }
 
 // summary describes a visit in one line.
-func summary(visit window.SessionKey[string], seen []string) string {
+func summary(visit window.SessionKey[string], seen []string) (user, line string) {
 	length := time.Duration(visit.End-visit.Start) * time.Millisecond
-	return fmt.Sprintf("%d clicks in %s: %s", len(seen), length, strings.Join(seen, " "))
+	return visit.Key, fmt.Sprintf("%d clicks in %s: %s", len(seen), length, strings.Join(seen, " "))
 }
 
 func main() { millrace.Main(topology()) }

@@ -18,7 +18,6 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -33,17 +32,15 @@ var (
 
 func topology() *processor.Topology {
 	t := processor.NewTopology("lateness")
-	counts := kstream.From(t, Rides).
+	kstream.From(t, Rides).
 		GroupByKey().
 		Windowed(window.Tumbling(time.Minute).Grace(10*time.Second)).
 		Late(func(late *kstream.KStream[string, string]) { late.To(LateRides) }).
 		Emit(window.OnClose).
-		Count("rides-per-minute", ktable.Retention(24*time.Hour))
-	kstream.FromTable(counts).
-		Map(func(minute window.Key[string], n opt.V[int64]) (string, string) {
-			return minute.Key, fmt.Sprintf("%s %d", time.UnixMilli(minute.Start).UTC().Format("15:04"), n.Value)
-		}).
-		To(PerMinute)
+		Count("rides-per-minute", ktable.Retention(24*time.Hour)).
+		MapTo(PerMinute, func(minute window.Key[string], n int64) (string, string) {
+			return minute.Key, fmt.Sprintf("%s %d", minute.StartTime().Format("15:04"), n)
+		})
 	return t
 }
 

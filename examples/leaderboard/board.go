@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/query"
@@ -79,6 +80,7 @@ func (b *board) now() ([]place, <-chan struct{}) {
 // serve sends the board, and then each change of it, as server-sent events.
 func (b *board) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // otherwise the browser reconnects once a minute
 	for {
 		best, changed := b.now()
 		text, err := json.Marshal(best)

@@ -4,25 +4,18 @@
 //
 //	go run ./examples/leaderboard
 //
-// Then open http://127.0.0.1:8080. Players see their new total immediately, because the query waits for the record that
-// was just written (query.After). The board watches the table for changes. With --brokers, several instances share the
-// work, and each instance's page shows all players.
+// Then open http://127.0.0.1:8092/game/. Players see their new total immediately, because the query waits for the record
+// that was just written (query.After). The board watches the table for changes. With --brokers, several instances share
+// the work, and each instance's page shows all players.
 package main
 
 import (
 	"context"
 	_ "embed"
 	"encoding/json"
-	"errors"
-	"flag"
-	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"os"
-	"os/signal"
 	"strings"
-	"sync"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -48,49 +41,24 @@ func topology() (*processor.Topology, *ktable.KTable[string, int64]) {
 var page []byte
 
 func main() {
-	cfg := millrace.Config{HTTP: "127.0.0.1:0"}
-	at := flag.String("page", "127.0.0.1:8080", "`host:port` of the web page")
-	flag.StringVar(&cfg.Data, "data", "leaderboard-data", "`folder` of logs and stores")
-	flag.Func("brokers", "addresses `host:port,...` of a Kafka cluster; without it a broker runs in this process", func(list string) error {
-		cfg.Brokers = strings.Split(list, ",")
-		return nil
-	})
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	err := run(ctx, cfg, *at)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "leaderboard:", err)
-		os.Exit(1)
-	}
+	t, totals := topology()
+	millrace.MainWith(t, millrace.Config{OnStart: func(ctx context.Context, in *millrace.Instance) error {
+		return serve(ctx, in, totals)
+	}})
 }
 
-func run(ctx context.Context, cfg millrace.Config, at string) (err error) {
-	t, totals := topology()
-	app, err := millrace.Start(ctx, t, cfg)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, app.Close(context.WithoutCancel(ctx))) }()
-	client, err := app.NewClient()
+// serve serves the game and keeps its board up to date, until ctx ends.
+func serve(ctx context.Context, in *millrace.Instance, totals *ktable.KTable[string, int64]) error {
+	client, err := in.NewClient()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	g := &game{client: client, totals: query.Table(app.App, totals), board: newBoard()}
-	server := &http.Server{Addr: at, Handler: g.routes(), ReadHeaderTimeout: 5 * time.Second}
-	ctx, fail := context.WithCancelCause(ctx)
-	var running sync.WaitGroup
-	running.Go(func() { fail(g.board.follow(ctx, g.totals)) })
-	running.Go(func() { fail(server.ListenAndServe()) })
-	fmt.Printf("open http://%s; the console is at %s\n", at, app.ConsoleURL())
-	<-ctx.Done()
-	err = errors.Join(context.Cause(ctx), server.Close())
-	running.Wait()
-	if errors.Is(err, context.Canceled) { // it was interrupted
-		return nil
+	g := &game{client: client, totals: query.Table(in.App, totals), board: newBoard()}
+	if err := in.Handle("/game/", g.routes()); err != nil {
+		return err
 	}
-	return err
+	return g.board.follow(ctx, g.totals)
 }
 
 // A game serves the page's HTTP requests.
@@ -102,13 +70,13 @@ type game struct {
 
 func (g *game) routes() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /game/{$}", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		_, _ = w.Write(page)
 	})
-	mux.HandleFunc("GET /board", g.board.serve)
-	mux.HandleFunc("POST /play", g.play)
-	return http.NewCrossOriginProtection().Handler(mux)
+	mux.HandleFunc("GET /game/board", g.board.serve)
+	mux.HandleFunc("POST /game/play", g.play)
+	return mux
 }
 
 // play awards random points to a player, and responds with the new total.

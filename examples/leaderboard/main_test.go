@@ -6,19 +6,15 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/processor"
-	"github.com/millrace/millrace/query"
 )
 
 // Who plays sees the own total grow with each throw, and then on the board.
@@ -26,7 +22,10 @@ func TestAPlayerSeesTheOwnPointsAtOnceAndOnTheBoard(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	top, totals := topology()
-	app, err := millrace.Start(context.Background(), top, millrace.Config{Engine: processor.Config{Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}})
+	app, err := millrace.Start(ctx, top, millrace.Config{
+		HTTP: "127.0.0.1:0", Engine: processor.Config{Logger: slog.New(slog.DiscardHandler)},
+		OnStart: func(ctx context.Context, in *millrace.Instance) error { return serve(ctx, in, totals) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,22 +34,15 @@ func TestAPlayerSeesTheOwnPointsAtOnceAndOnTheBoard(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	client, err := app.NewClient()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	g := &game{client: client, totals: query.Table(app.App, totals), board: newBoard()}
-	var following sync.WaitGroup
-	defer following.Wait()
-	defer cancel()
-	following.Go(func() { _ = g.board.follow(ctx, g.totals) })
-	server := httptest.NewServer(g.routes())
-	defer server.Close()
+	game := app.ConsoleURL() + "game"
+	testkit.Until(t, "the page is served", func() bool {
+		resp, err := http.Get(game + "/") //nolint:noctx // of this test's own server
+		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+	})
 
 	var sum int64
 	for range 5 {
-		resp, err := http.PostForm(server.URL+"/play", url.Values{"player": {"<b>ann</b>"}}) //nolint:noctx // of this test's own server
+		resp, err := http.PostForm(game+"/play", url.Values{"player": {"<b>ann</b>"}}) //nolint:noctx // of this test's own server
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +53,7 @@ func TestAPlayerSeesTheOwnPointsAtOnceAndOnTheBoard(t *testing.T) {
 			t.Fatalf("%+v, %v, want a total of %d", answer, err, sum)
 		}
 	}
-	await(ctx, t, server.URL, place{"<b>ann</b>", sum})
+	await(ctx, t, game, place{"<b>ann</b>", sum})
 }
 
 // await reads the events of the board until it has a place.

@@ -20,8 +20,6 @@
 package main
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace"
@@ -29,7 +27,6 @@ import (
 	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/ktable"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -132,55 +129,49 @@ func topology() *processor.Topology {
 		JoinTable(places, func(t Trip, p Place) Ride { return Ride{t.ID, t.Driver, t.Cents, p} }, kstream.Named("by-driver"))
 	rides.To(Rides)
 
-	hours := rides.GroupBy("by-city", func(_ string, r Ride) string { return r.Place.City }).
+	rides.GroupBy("by-city", func(_ string, r Ride) string { return r.Place.City }).
 		Windowed(window.Hopping(time.Hour, 15*time.Minute).Grace(grace)).
 		Emit(window.OnClose).
-		Aggregate("hours", agg.Of(newTakings, addRide))
-	kstream.FromTable(hours).Map(hour).To(Hours)
+		Aggregate("hours", agg.Struct(takings)).
+		MapTo(Hours, hour)
 
-	shifts := kstream.From(t, Pings).GroupByKey().
+	kstream.From(t, Pings).GroupByKey().
 		Sessions(window.Session(10 * time.Minute).Grace(grace)).
 		Emit(window.OnClose).
-		Count("shifts")
-	kstream.FromTable(shifts).Map(shift).To(Shifts)
+		Count("shifts").
+		MapTo(Shifts, shift)
 
 	byRider := trips.GroupBy("by-rider", func(_ string, t Trip) string { return t.Rider })
 	cep.Detect(byRider, "cancellations", threeCancellations, alert, cep.Lateness(grace)).To(Alerts)
 	return t
 }
 
-// Takings are the aggregate of a city's open window.
+// Takings are the aggregates of a city's open window.
 type Takings struct {
-	ByDriver map[string]int64
-	Fares    agg.Distribution
+	Drivers agg.Leaders[string, int64]
+	Fares   agg.Distribution
 }
 
-var fares = agg.Quantiles(func(r Ride) int64 { return r.Cents })
-
-func newTakings() Takings { return Takings{map[string]int64{}, fares.Init()} }
-
-func addRide(t Takings, r Ride) Takings {
-	t.ByDriver[r.Driver] += r.Cents
-	t.Fares = fares.Add(t.Fares, r)
-	return t
+func takings(t *Takings, f *agg.Fields[Ride]) {
+	cents := func(r Ride) int64 { return r.Cents }
+	f.Set(&t.Drivers, agg.TopBy(5, func(r Ride) string { return r.Driver }, cents))
+	f.Set(&t.Fares, agg.Quantiles(cents))
 }
 
-func hour(w window.Key[string], t opt.V[Takings]) (string, Hour) {
-	var top []Earner
-	for driver, cents := range t.Value.ByDriver {
-		top = append(top, Earner{driver, cents})
+func hour(w window.Key[string], t Takings) (string, Hour) {
+	h := Hour{From: w.StartTime(), Rides: t.Fares.Count(), P95: t.Fares.Quantile(0.95)}
+	for _, driver := range t.Drivers.Values() {
+		h.Top = append(h.Top, Earner{driver.Key, driver.Sum})
 	}
-	slices.SortFunc(top, func(a, b Earner) int { return cmp.Or(cmp.Compare(b.Cents, a.Cents), cmp.Compare(a.Driver, b.Driver)) })
-	return w.Key, Hour{utc(w.Start), t.Value.Fares.Count(), top[:min(5, len(top))], t.Value.Fares.Quantile(0.95)}
+	return w.Key, h
 }
 
-func shift(s window.SessionKey[string], pings opt.V[int64]) (string, Shift) {
-	return s.Key, Shift{utc(s.Start), utc(s.End), pings.Value}
+func shift(s window.SessionKey[string], pings int64) (string, Shift) {
+	return s.Key, Shift{s.StartTime(), s.EndTime(), pings}
 }
 
-func utc(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
-
-var threeCancellations = cep.Begin("cancelled", func(t Trip) bool { return t.Cancelled }).Times(3).Consecutive().
+var threeCancellations = cep.Begin("cancelled", func(t Trip) bool { return t.Cancelled }).Times(3).
+	Without(func(t Trip) bool { return !t.Cancelled }).
 	Within(30 * time.Minute).
 	AfterMatch(cep.SkipPastLast)
 

@@ -19,7 +19,6 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/kstream"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -47,17 +46,15 @@ var sums = agg.Of(
 
 func topology() *processor.Topology {
 	t := processor.NewTopology("sensors")
-	averages := kstream.From(t, Readings).
+	kstream.From(t, Readings).
 		TryMapValues(func(text string) (float64, error) { return strconv.ParseFloat(text, 64) }).
 		OnError(processor.DeadLetter(Garbled)).
 		GroupByKey().
 		CountWindows(window.Count(20).Every(5).OrAfter(time.Minute)).
-		Aggregate("sums", sums)
-	kstream.FromTable(averages).
-		Map(func(w window.CountKey[string], s opt.V[Sum]) (string, string) {
-			return w.Key, fmt.Sprintf("%.2f over %d", s.Value.Total/float64(s.Value.Count), s.Value.Count)
-		}).
-		To(Averages)
+		Aggregate("sums", sums).
+		MapTo(Averages, func(w window.CountKey[string], s Sum) (string, string) {
+			return w.Key, fmt.Sprintf("%.2f over %d", s.Total/float64(s.Count), s.Count)
+		})
 	return t
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/agg"
 	"github.com/millrace/millrace/kstream"
-	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/topic"
 	"github.com/millrace/millrace/window"
@@ -46,18 +45,16 @@ var (
 
 func topology() *processor.Topology {
 	t := processor.NewTopology("traffic")
-	minutes := kstream.From(t, Requests).
+	kstream.From(t, Requests).
 		GroupBy("by-endpoint", func(_ topic.NoKey, r Request) string { return r.Endpoint }).
 		Windowed(window.Tumbling(time.Minute).Grace(10*time.Second)).
 		Late(func(late *kstream.KStream[string, Request]) { late.To(LateRequests) }).
 		Emit(window.OnClose).
-		Aggregate("minutes", agg.Of(func() Minute { return Minute{} }, add))
-	kstream.FromTable(minutes).
-		Map(func(w window.Key[string], m opt.V[Minute]) (string, Minute) {
-			m.Value.From = time.UnixMilli(w.Start).UTC()
-			return w.Key, m.Value
-		}).
-		To(Minutes)
+		Aggregate("minutes", agg.Of(func() Minute { return Minute{} }, add)).
+		MapTo(Minutes, func(w window.Key[string], m Minute) (string, Minute) {
+			m.From = w.StartTime()
+			return w.Key, m
+		})
 	return t
 }
 
