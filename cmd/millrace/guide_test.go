@@ -234,7 +234,7 @@ func TestGuideIsComplete(t *testing.T) {
 	for _, e := range slices.Concat(examplesOf(t, commandReference), examplesOf(t, consoleGuide), examplesOf(t, sqlGuide), examplesOf(t, mirrorTopicsGuide)) {
 		text += e.command + "\n"
 	}
-	for _, page := range []string{"../../docs/guide/pipelines.md", "../../docs/guide/mirror.md", "../../docs/guide/registry.md", "../../docs/guide/trace.md", "../../docs/guide/savepoints.md", "../../docs/guide/export.md"} {
+	for _, page := range []string{"../../docs/guide/first-service.md", "../../docs/guide/pipelines.md", "../../docs/guide/mirror.md", "../../docs/guide/registry.md", "../../docs/guide/trace.md", "../../docs/guide/savepoints.md", "../../docs/guide/export.md"} {
 		whole, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@
 // Command millrace runs Millrace's Kafka-compatible broker, and provides client and admin commands for any
 // Kafka-compatible cluster.
 //
+//	millrace new NAME
 //	millrace broker --data DIR --listen HOST:PORT
 //	millrace registry --brokers HOST:PORT
 //	millrace schemas list|get|register|check
@@ -46,6 +47,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/perf"
 	"github.com/millrace/millrace/cmd/millrace/internal/records"
 	"github.com/millrace/millrace/cmd/millrace/internal/running"
+	"github.com/millrace/millrace/cmd/millrace/internal/scaffold"
 	"github.com/millrace/millrace/cmd/millrace/internal/sqlcmd"
 	"github.com/millrace/millrace/cmd/millrace/internal/subjects"
 	"github.com/millrace/millrace/cmd/millrace/internal/topology"
@@ -68,7 +70,7 @@ func main() {
 // newRoot returns the root command with all subcommands. f holds the connection flags that the subcommands share.
 func newRoot(f *cli.Flags) *cobra.Command {
 	root := cli.Group("millrace", "Stream processing in Go, with a Kafka-compatible broker",
-		newBroker(), newConsole(f), newRegistry(f), newConnect(f),
+		scaffold.New(), newBroker(), newConsole(f), newRegistry(f), newConnect(f),
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
 		mirroring.New(f), cli.NewContexts(), subjects.New(), sqlcmd.New(),
 		partitions.New(f), partitions.NewBrokers(f), links.New(f),
@@ -76,7 +78,8 @@ func newRoot(f *cli.Flags) *cobra.Command {
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))
 	root.Long = `Stream processing in Go, with a Kafka-compatible broker.
 
-"millrace broker" runs the broker. The other commands work with any Kafka cluster.
+"millrace new" writes a service, and "millrace broker" runs the broker.
+The other commands work with any Kafka cluster.
 
 Exit codes: 0 success, 1 the cluster rejected all or part of the command,
 2 invalid command line, 3 no broker responded, 130 interrupted.`

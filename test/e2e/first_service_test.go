@@ -87,7 +87,9 @@ func gettingThisModule(t *testing.T) []string {
 	if testkit.Long() {
 		flags = ""
 	}
-	return append(os.Environ(), "GOFLAGS="+flags, "GOGC=400", "GOPRIVATE="+module, "GOTOOLCHAIN=auto", "GIT_CONFIG_COUNT=2",
+	bin := t.TempDir() // for "go install"
+	return append(os.Environ(), "GOBIN="+bin, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"),
+		"GOFLAGS="+flags, "GOGC=400", "GOPRIVATE="+module, "GOTOOLCHAIN=auto", "GIT_CONFIG_COUNT=2",
 		"GIT_CONFIG_KEY_0=url.file://"+root+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+module,
 		"GIT_CONFIG_KEY_1=safe.directory", "GIT_CONFIG_VALUE_1=*") // the clone may belong to another user
 }
