@@ -30,7 +30,7 @@ type machine[T any] struct {
 	looksBack bool // some condition reads the match
 
 	fingerprint uint64 // a hash of everything that gives a stored partial match its meaning
-	source      string // for a rule, the text of its [rulebook.Source]
+	source      string // for a rule, its encoded [rulebook.Source]
 }
 
 type nfaState struct {

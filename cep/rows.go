@@ -168,8 +168,8 @@ func (r *row[T]) decodePatterns(in *rowcodec.Reader, events serde.Serde[T], patt
 
 var errDamaged = fmt.Errorf("partial matches: %w", statestore.ErrDamaged)
 
-// encode appends the pattern's fingerprint (8 bytes), the length of the rest (4 bytes), for a rule the length and text
-// of its source, and then these varints:
+// encode appends the pattern's fingerprint (8 bytes), the length of the rest (4 bytes), for a rule its encoded source
+// after its length, and then these varints:
 //
 //	number of the next event
 //	count of nodes             for each: predecessor+1, stage, event number, time, length of the event, event

@@ -98,22 +98,22 @@ func (c *ruleCompiler[T]) conditionsOf(s rulebook.Source) (Conditions[T], error)
 	return all, nil
 }
 
-// machineOf returns the machine of a version, given the text of its source.
-func (c *ruleCompiler[T]) machineOf(text []byte) (*machine[T], error) {
+// machineOf returns the machine of a version, given its encoded source.
+func (c *ruleCompiler[T]) machineOf(source []byte) (*machine[T], error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if m := c.machines[string(text)].Value(); m != nil {
+	if m := c.machines[string(source)].Value(); m != nil {
 		return m, nil
 	}
-	s, err := rulebook.ParseSource(string(text))
+	s, err := rulebook.DecodeSource(source)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errDamaged, err)
+		return nil, errDamaged
 	}
 	m, err := c.compile(s)
 	if err != nil {
 		return nil, fmt.Errorf("rule %q, version %d: %w", s.Name, s.Version, err)
 	}
-	m.source = string(text)
+	m.source = string(source)
 	c.machines[m.source] = weak.Make(m)
 	runtime.AddCleanup(m, c.release, m.source)
 	return m, nil

@@ -47,7 +47,7 @@ func (t *ruleTask[T]) replace(was, now string) {
 	if now != "" {
 		m, err := t.compiler.machineOf([]byte(now))
 		if err != nil { // the book has accepted it, but Language may have changed since
-			s, _ := rulebook.ParseSource(now)
+			s, _ := rulebook.DecodeSource([]byte(now))
 			t.book.Tally(s.Name).Fail(err.Error())
 			return
 		}

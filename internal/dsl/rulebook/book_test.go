@@ -75,9 +75,9 @@ func TestACursorHasTheLastVersionWhoseTimeHasCome(t *testing.T) {
 			if log = append(log, s); cursor == nil || r.IntN(20) == 0 {
 				got = map[string]string{}
 				cursor = b.Cursor(func(was, now string) {
-					old, _ := ParseSource(was)
+					old, _ := DecodeSource([]byte(was))
 					delete(got, old.Name)
-					if s, err := ParseSource(now); err == nil {
+					if s, err := DecodeSource([]byte(now)); err == nil {
 						got[s.Name] = s.Pattern
 					}
 				})

@@ -23,12 +23,12 @@ type Cursor struct {
 // A span is the time in which one version of a rule holds. The zero span contains no time.
 type span struct {
 	name        string
-	source      string // see [Source.Text]; empty if no version holds, or if the rule is off
+	source      string // see [Source.Encode]; empty if no version holds, or if the rule is off
 	from, until int64
 }
 
-// Cursor returns a cursor at which no rule holds yet. When a rule's version changes, it calls replace with the texts of
-// the two sources. A text is empty if there is no version.
+// Cursor returns a cursor at which no rule holds yet. When a rule's version changes, it calls replace with the two
+// encoded sources. One is empty if there is no version.
 func (b *Book) Cursor(replace func(was, now string)) *Cursor {
 	return &Cursor{book: b, replace: replace, newest: -1}
 }
@@ -121,10 +121,10 @@ func (c *Cursor) seek(s *span, at int64) error {
 		s.from = holds.From
 	}
 	if holds != nil && holds.Pattern != "" {
-		s.source, err = holds.Text()
+		s.source = holds.Encode()
 	}
-	if err == nil && s.source != was {
+	if s.source != was {
 		c.replace(was, s.source)
 	}
-	return err
+	return nil
 }

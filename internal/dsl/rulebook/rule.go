@@ -3,13 +3,19 @@
 package rulebook
 
 import (
+	"encoding/binary"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/millrace/millrace/internal/dsl/rowcodec"
+	"github.com/millrace/millrace/internal/statestore"
 )
 
 // A Rule is the value of a record in the topic. Its public twin, cep.Rule, documents the fields.
@@ -22,8 +28,8 @@ type Rule struct {
 	Off         bool              `json:"off,omitzero"`
 }
 
-// A Source is what a version of a rule is compiled from. Its JSON is stored with the version's partial matches, so that
-// they can be finished without the book.
+// A Source is what a version of a rule is compiled from. It is stored with the version's partial matches, so that they
+// can be finished without the book.
 type Source struct {
 	Name       string            `json:"name"`
 	Version    int64             `json:"version"`
@@ -32,16 +38,29 @@ type Source struct {
 	Conditions map[string]string `json:"conditions,omitempty"`
 }
 
-// Text returns the JSON of s. Equal sources have equal texts.
-func (s Source) Text() (string, error) {
-	b, err := json.Marshal(s, json.Deterministic(true))
-	return string(b), err
+// Encode returns a short encoding of s. Equal sources have equal encodings.
+func (s Source) Encode() string {
+	b := binary.AppendVarint(binary.AppendVarint(nil, s.Version), s.From)
+	texts := []string{s.Name, s.Pattern}
+	for _, name := range slices.Sorted(maps.Keys(s.Conditions)) {
+		texts = append(texts, name, s.Conditions[name])
+	}
+	for _, text := range texts {
+		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
+	}
+	return string(b)
 }
 
-// ParseSource is the inverse of [Source.Text].
-func ParseSource(text string) (s Source, err error) {
-	err = json.Unmarshal([]byte(text), &s)
-	return s, err
+// DecodeSource is the inverse of [Source.Encode].
+func DecodeSource(encoded []byte) (Source, error) {
+	in := rowcodec.Reader{Rest: encoded, Damaged: statestore.ErrDamaged}
+	text := func() string { return string(in.Next(in.Uvarint())) }
+	s := Source{Version: in.Varint(), From: in.Varint(), Name: text(), Pattern: text(), Conditions: map[string]string{}}
+	for len(in.Rest) > 0 {
+		name := text()
+		s.Conditions[name] = text()
+	}
+	return s, in.Err
 }
 
 // A Version is an accepted record of the topic.
