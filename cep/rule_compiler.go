@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"io"
 	"maps"
+	"reflect"
 	"runtime"
 	"slices"
 	"sync"
@@ -37,7 +39,27 @@ func newRuleCompiler[T any](rules Rules[T], limited bool) *ruleCompiler[T] {
 func (c *ruleCompiler[T]) dialect() string {
 	h := fnv.New64a()
 	_, _ = fmt.Fprintf(h, "%q %v %v %v", slices.Sorted(maps.Keys(c.Conditions)), c.Language != nil, c.MaxWithin, c.limited)
+	if c.Language != nil {
+		writeFields(h, reflect.TypeFor[T](), map[reflect.Type]bool{})
+	}
 	return fmt.Sprintf("%016x", h.Sum64())
+}
+
+// writeFields describes the fields of a type that an expression could name.
+func writeFields(w io.Writer, t reflect.Type, seen map[reflect.Type]bool) {
+	if _, _ = fmt.Fprint(w, t.Kind(), " "); seen[t] {
+		return
+	}
+	switch seen[t] = true; t.Kind() {
+	case reflect.Struct:
+		for f := range t.Fields() {
+			_, _ = fmt.Fprintf(w, "%s %q ", f.Name, f.Tag)
+			writeFields(w, f.Type, seen)
+		}
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		writeFields(w, t.Elem(), seen)
+	default:
+	}
 }
 
 // check returns the reason to reject a version, or nil.

@@ -38,7 +38,8 @@ type Language[T any] func(expression string) (Condition[T], error)
 //
 //	{"version": 2, "from": "2027-03-01T00:00:00Z", "pattern": "small{3} -> large within 10m"}
 type Rule struct {
-	// Version must be higher than the rule's earlier versions. Default: one more than the last.
+	// Version must be higher than the rule's earlier versions, including those whose pattern was rejected. Default: one
+	// more than the highest.
 	Version int64 `json:"version,omitzero"`
 	// From is the event time from which the version starts matches. A time before the record's timestamp has no effect.
 	// Default: the record's timestamp.

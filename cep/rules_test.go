@@ -6,14 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/cep"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/testkit"
 	"github.com/millrace/millrace/kstream"
 	"github.com/millrace/millrace/processor"
@@ -218,6 +221,61 @@ func fixedAlerts(t *testing.T, text string, events []input, from, until int, lab
 	}
 	d.Finish()
 	return read(d, alerts)
+}
+
+func TestOldVersionsAreReleased(t *testing.T) {
+	var compiled []weak.Pointer[string]
+	language := func(expression string) (cep.Condition[login], error) {
+		kind := &expression
+		compiled = append(compiled, weak.Make(kind))
+		return cep.If(func(l login) bool { return l.Kind == *kind }), nil
+	}
+	top := processor.NewTopology("rules")
+	from := cep.Rules[login]{Topic: rules.Name(), Language: language}
+	cep.DetectFrom(kstream.From(top, logins).GroupByKey(), "found", from, versioned, cep.Lateness(0)).To(alerts)
+	d := testdriver.New(t, top)
+	for now := range 1000 {
+		publish(d, now, "r", cep.Rule{Pattern: "x -> y:x within 2s", Conditions: map[string]string{"x": "a"}})
+		play(d, now, "a")
+	}
+	runtime.GC()
+	alive := len(slices.DeleteFunc(compiled, func(p weak.Pointer[string]) bool { return p.Value() == nil }))
+	if found := len(read(d, alerts)); alive == 0 || alive > 100 || found != 999 {
+		t.Errorf("%d of 1000 versions are in memory after %d matches", alive, found)
+	}
+}
+
+// The store of rules is read again if a program may judge the records differently.
+func TestTheStoreOfRulesDependsOnTheProgram(t *testing.T) {
+	type renamed struct {
+		Kind    string `json:"type"`
+		Country string `json:"country"`
+	}
+	formats := []string{
+		bookFormat(t, cep.Rules[login]{}), bookFormat(t, cep.Rules[login]{Conditions: kinds}),
+		bookFormat(t, cep.Rules[login]{MaxWithin: time.Hour}), bookFormat(t, cep.Rules[login]{Language: ofKind}),
+		bookFormat(t, cep.Rules[renamed]{Language: func(string) (c cep.Condition[renamed], _ error) { return c, nil }}),
+	}
+	if again := bookFormat(t, cep.Rules[login]{Conditions: kinds}); again != formats[1] {
+		t.Errorf("one program has the formats %s and %s", formats[1], again)
+	}
+	if slices.Sort(formats); len(slices.Compact(slices.Clone(formats))) != len(formats) {
+		t.Errorf("two programs have the same format: %q", formats)
+	}
+}
+
+func bookFormat[T any](t *testing.T, from cep.Rules[T]) string {
+	t.Helper()
+	top := processor.NewTopology("rules")
+	from.Topic = rules.Name()
+	cep.DetectFrom(kstream.From(top, topic.JSON[string, T]("in")).GroupByKey(), "found", from, cep.Match[T].Pattern).To(alerts)
+	for _, n := range plan.GraphOf(top).Nodes {
+		if n.Name == "found-rules" {
+			return n.Stores[0].Empty().Serdes()
+		}
+	}
+	t.Fatal("there is no store of rules")
+	return ""
 }
 
 func TestWithoutForbidsEventsBetweenRepetitions(t *testing.T) {

@@ -31,12 +31,15 @@ const (
 	changeRows = "change/" // offset -> change
 )
 
-func holdsKey(name string, from int64) string { return fmt.Sprintf("%s%s\x00%019d", holdsRows, name, from) }
-func changeKey(offset int64) string           { return fmt.Sprintf("%s%019d", changeRows, offset) }
+func holdsKey(name string, from int64) string {
+	return fmt.Sprintf("%s%s\x00%019d", holdsRows, name, from)
+}
+func changeKey(offset int64) string { return fmt.Sprintf("%s%019d", changeRows, offset) }
 
 // An Entry is the outcome of a rule's records so far.
 type Entry struct {
 	Offset   int64      `json:"offset"`            // of the last record
+	Highest  int64      `json:"highest"`           // the highest version number that is used up: see [Book.judge]
 	Latest   *Version   `json:"latest,omitzero"`   // the last accepted record
 	Rejected *Rejection `json:"rejected,omitzero"` // set if the last record was rejected
 }
@@ -46,13 +49,6 @@ type Rejection struct {
 	Timestamp int64  `json:"timestamp"`
 	Value     string `json:"value"`
 	Reason    string `json:"reason"`
-}
-
-func (e *Entry) version() int64 {
-	if e.Latest == nil {
-		return 0
-	}
-	return e.Latest.Version
 }
 
 // A change tells cursors that a rule has a new version.
@@ -74,12 +70,13 @@ func openBook(name, dialect string, compile func(Source) error, base statestore.
 func (b *Book) Check(name string, value []byte) error {
 	e, err := entryOf(b.rows.Committed().Get, name)
 	if err == nil {
-		_, err = b.judge(name, value, 0, e.version())
+		_, err = b.judge(name, value, 0, e.Highest)
 	}
 	return err
 }
 
-// judge returns the version that a record defines, or the reason to reject it.
+// judge returns the version that a record defines, and the reason to reject it, if any. A well-formed record uses up its
+// number even if it does not compile. A later program may accept it, and that must not displace the records after it.
 func (b *Book) judge(name string, value []byte, timestamp, previous int64) (Version, error) {
 	v, err := parse(name, value, timestamp, previous)
 	if err == nil && v.Pattern != "" {
@@ -94,15 +91,17 @@ func (b *Book) apply(name string, value []byte, timestamp, offset int64) (*Rejec
 	if err != nil || offset <= e.Offset { // records are read again after a crash
 		return nil, err
 	}
-	v, reason := b.judge(name, value, timestamp, e.version())
+	v, reason := b.judge(name, value, timestamp, e.Highest)
 	if reason != nil {
-		r := &Rejection{timestamp, printable(string(value), maxValueBytes), printable(reason.Error(), maxValueBytes)}
-		return r, b.put(entryKey(name), Entry{offset, e.Latest, r}, timestamp)
+		e.Rejected = &Rejection{timestamp, printable(string(value), maxValueBytes), printable(reason.Error(), maxValueBytes)}
+	} else {
+		e.Latest, e.Rejected = &v, nil
+		if err := b.schedule(v, timestamp, offset); err != nil {
+			return nil, err
+		}
 	}
-	if err := b.schedule(v, timestamp, offset); err != nil {
-		return nil, err
-	}
-	return nil, b.put(entryKey(name), Entry{Offset: offset, Latest: &v}, timestamp)
+	e.Offset, e.Highest = offset, max(e.Highest, v.Version)
+	return e.Rejected, b.put(entryKey(name), e, timestamp)
 }
 
 // schedule lets v hold from its time on. Earlier versions that would start at that time or later never hold.

@@ -112,6 +112,16 @@ func TestRecordsThatAreReadAgainChangeNothing(t *testing.T) {
 	}
 }
 
+// A later program may accept the rejected record, and must give the next one the same number.
+func TestARejectedPatternUsesUpItsVersion(t *testing.T) {
+	b := newTestBook(t)
+	b.add("r", `{"pattern":"bad"}`, 10)
+	b.add("r", `{"pattern":"good"}`, 20)
+	if got, err := b.History("r", 10); err != nil || len(got) != 1 || got[0].Version != 2 {
+		t.Errorf("%+v, %v; want only version 2", got, err)
+	}
+}
+
 func TestListShowsTheStateOfEachRule(t *testing.T) {
 	b := newTestBook(t)
 	cursor := b.Cursor(func(_, _ string) {})
