@@ -115,6 +115,9 @@ func newConsole() (*Console, *http.ServeMux) {
 		reply.Fail(w, reply.NewProblem(http.StatusNotFound, "no-such-path", fmt.Errorf("there is no %s %s: see /openapi.json", r.Method, r.URL.Path)))
 	})
 	mux.Handle("/", pages.Handler())
+	for _, directory := range []string{"/api", "/files", "/peers"} {
+		mux.Handle(directory, http.NotFoundHandler()) // the mux's redirect would lose the console's mount prefix
+	}
 	return &Console{requests: newRequests(), stop: func() {}, mux: mux}, mux
 }
 
@@ -185,11 +188,14 @@ func (c *Console) UseRegistry(registry *schema.Registry) {
 
 // ServeHTTP implements [http.Handler].
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// An empty path is the mount prefix without its trailing slash, where the pages' relative URLs would break.
-	if r.URL.Path == "" {
-		prefix, _, _ := strings.Cut(r.RequestURI, "?")
-		redirect(w, "./"+path.Base(prefix)+"/")
+	switch asked, _, _ := strings.Cut(r.RequestURI, "?"); {
+	case strings.HasPrefix(r.URL.Path, "/"):
+	case r.URL.Path == "" && !strings.HasSuffix(asked, "/"): // the pages' relative URLs need the trailing slash
+		redirect(w, "./"+path.Base(asked)+"/")
 		return
+	default: // the mount prefix was stripped with its trailing slash
+		r = r.Clone(r.Context())
+		r.URL.Path, r.URL.RawPath = "/"+r.URL.Path, "/"+r.URL.EscapedPath()
 	}
 	c.handler.ServeHTTP(w, r)
 }

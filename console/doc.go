@@ -14,14 +14,10 @@
 // [github.com/millrace/millrace.Start] does this when Config.HTTP is set. [ForCluster] shows the topics and groups of
 // any Kafka cluster.
 //
-// A console can be mounted under a path. Instances call each other at the root of [processor.Queries].Address, however.
-// An application with several instances must therefore also serve these paths at the root:
+// A console can be mounted under a path prefix. Instances call each other at [processor.Queries].Address, so append
+// the prefix to it, as in "shop-0:8080/admin":
 //
 //	mux.Handle("/admin/", http.StripPrefix("/admin", c))
-//	mux.Handle("/peers/", c)        // queries and crash detection
-//	mux.Handle("/api/instance", c)  // status
-//	mux.Handle("/api/instance/", c) // history and snapshots
-//	mux.Handle("/api/replay", c)    // replay of dead letters, with Control
 //
 // The console is read-only, unless [Control] allows the replay of dead letters. Anyone who can reach it can read the
 // application's tables and topics. To restrict access, set a token in [processor.Queries].

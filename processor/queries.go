@@ -12,7 +12,8 @@ import (
 // need the same Token, and either all or none use TLS.
 type Queries struct {
 	// Address is the host:port at which the other instances reach this one, and where the program serves
-	// query.Handler. Default: none, so this instance's stores cannot be queried remotely.
+	// query.Handler or the console. If it serves them under a path prefix, append that: "shop-0:8080/admin". Default:
+	// none, so this instance's stores cannot be queried remotely.
 	Address string
 	// Token is the bearer token that every request must carry. Default: requests are not authenticated.
 	Token string

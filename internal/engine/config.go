@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"path"
 	"runtime"
 	"strconv"
 	"strings"
@@ -260,10 +261,19 @@ func (c *Config) check() error {
 	if c.Stay && c.Instance == "" && c.Stores.Dir() == "" {
 		errs = append(errs, errors.New("Stay needs an instance id, or stores on disk, whose directory keeps one"))
 	}
-	if err := errors.Join(checkAddress(c.Address), checkAddress(c.QueryAddress)); err != nil {
+	if err := errors.Join(checkAddress(c.Address), checkQueryAddress(c.QueryAddress)); err != nil {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// checkQueryAddress checks an address to which other instances append the paths of their requests.
+func checkQueryAddress(addr string) error {
+	hostPort, prefix, hasPrefix := strings.Cut(addr, "/")
+	if hasPrefix && (hostPort == "" || path.Clean("/"+prefix) != "/"+prefix || prefix == "" || strings.ContainsAny(prefix, "?#")) {
+		return fmt.Errorf("the address of this instance, %q, is neither host:port nor host:port/prefix", addr)
+	}
+	return checkAddress(hostPort)
 }
 
 // checkAddress checks that other instances could dial addr.
