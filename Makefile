@@ -22,7 +22,7 @@ TESTFLAGS   ?=
 # into the environment of what follows; TAGS lacks rocksdb where RocksDB can't be had.
 with_rocksdb = env=$$(go run ./cmd/rocksdb) && eval "$$env" &&
 # The modules of the product beside the main one. $(call in,FOLDERS,COMMAND) runs a command in each, with RocksDB.
-modules      = cmd/millrace connect/mysql connect/postgres connect/redis connect/s3 otel
+modules      = cep/cel cmd/millrace connect/mysql connect/postgres connect/redis connect/s3 otel
 in           = $(with_rocksdb) for folder in $(1); do (cd $$folder && $(2)) || exit; done
 # franz-go holds locks while it waits for a broker. With synctests those let the virtual time of a test go on.
 checked      = $$TAGS,invariants,synctests

@@ -22,7 +22,7 @@ func TestThePublicAPIStandsAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range append(nested, "../../otel/go.mod") {
+	for _, file := range append(nested, "../../cep/cel/go.mod", "../../otel/go.mod") {
 		more, err := load(filepath.Dir(file))
 		if err != nil {
 			t.Fatal(err)

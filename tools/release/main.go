@@ -26,7 +26,7 @@ import (
 const mainModule = "github.com/millrace/millrace"
 
 // nestedModules are the directories of the modules that are released with the main module.
-var nestedModules = append(slices.Clone(connectors), "otel", commandDir)
+var nestedModules = append(slices.Clone(connectors), "cep/cel", "otel", commandDir)
 
 // connectors are the nested modules that the command requires.
 var connectors = []string{"connect/mysql", "connect/postgres", "connect/redis", "connect/s3"}

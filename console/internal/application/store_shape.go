@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"strconv"
 
-	"github.com/millrace/millrace/console/internal/jsonfields"
+	"github.com/millrace/millrace/internal/encoding/jsonfields"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/encoding/nullable"
 	"github.com/millrace/millrace/internal/encoding/serdecore"

@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/millrace/millrace/console/internal/jsonfields"
+	"github.com/millrace/millrace/internal/encoding/jsonfields"
 	"github.com/millrace/millrace/opt"
 	"github.com/millrace/millrace/test/schema/shop"
 )

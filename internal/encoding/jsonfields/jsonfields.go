@@ -71,6 +71,9 @@ func bare(t reflect.Type) reflect.Type {
 	return t
 }
 
+// Marshals reports whether t has its own method to write JSON or text.
+func Marshals(t reflect.Type) bool { return marshalsJSON(t) || marshalsText(t) }
+
 func marshalsJSON(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
 	return p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[json.MarshalerTo]())
@@ -89,7 +92,7 @@ func RoundTrips(t reflect.Type) bool {
 	switch {
 	case t == reflect.TypeFor[uuid.UUID]():
 		return true
-	case marshalsJSON(t), marshalsText(t):
+	case Marshals(t):
 		return false
 	case t.Kind() == reflect.Array:
 		return RoundTrips(t.Elem())
@@ -106,33 +109,46 @@ func Of(t reflect.Type) []Field {
 	if m := messageOf(t); m != nil {
 		return ofMessage(m)
 	}
-	t = bare(t)
-	if t.Kind() != reflect.Struct || marshalsJSON(t) || marshalsText(t) {
+	var fields []Field
+	for _, m := range Members(bare(t)) {
+		fields = append(fields, m.Field)
+	}
+	return fields
+}
+
+// A Member is a field with its place in a struct.
+type Member struct {
+	Field
+	Index []int // see [reflect.Value.FieldByIndex]
+}
+
+// Members is like [Of], for a struct itself.
+func Members(t reflect.Type) (members []Member) {
+	if t.Kind() != reflect.Struct || Marshals(t) {
 		return nil
 	}
-	all := candidatesOf([]reflect.Type{t}, false)
-	var fields []Field
+	all := candidatesOf([]reflect.Type{t}, nil, false)
 	for i, c := range all {
 		hidden := false
 		for j, other := range all {
 			hidden = hidden || i != j && other.Name == c.Name && other.rank <= c.rank
 		}
 		if !hidden {
-			fields = append(fields, c.Field)
+			members = append(members, c.Member)
 		}
 	}
-	return fields
+	return members
 }
 
 // A candidate is a field that another one with the same name may hide. Only a lower rank than all others wins.
 type candidate struct {
-	Field
+	Member
 	rank int
 }
 
 // candidatesOf returns the fields of the last struct in a path of embedded structs. optional says that one of them is
 // embedded by a pointer, so that an omitted field need not be zero.
-func candidatesOf(path []reflect.Type, optional bool) (all []candidate) {
+func candidatesOf(path []reflect.Type, index []int, optional bool) (all []candidate) {
 	for f := range path[len(path)-1].Fields() {
 		name, rest, _ := strings.Cut(f.Tag.Get("json"), ",")
 		options := strings.Split(rest, ",")
@@ -144,11 +160,11 @@ func candidatesOf(path []reflect.Type, optional bool) (all []candidate) {
 		case f.Tag.Get("json") == "-":
 		case embedded && inner.Kind() == reflect.Struct:
 			if !slices.Contains(path, inner) {
-				all = append(all, candidatesOf(append(path, inner), optional || pointer)...)
+				all = append(all, candidatesOf(append(path, inner), slices.Concat(index, f.Index), optional || pointer)...)
 			}
 		case slices.Contains(options, "embed"): // a map, whose keys are unknown
 		case f.IsExported() || f.Anonymous && inner.Kind() == reflect.Struct:
-			c := candidate{Field{Name: cmp.Or(name, f.Name), Type: TypeOf(f.Type)}, 2 * len(path)}
+			c := candidate{Member{Field{Name: cmp.Or(name, f.Name), Type: TypeOf(f.Type)}, slices.Concat(index, f.Index)}, 2 * len(path)}
 			if name != "" {
 				c.rank--
 			}
