@@ -161,6 +161,7 @@ func (c *Console) serveApplication(mux *http.ServeMux, app *processor.App, monit
 	mux.HandleFunc("GET /api/app", answer(func(ctx context.Context) any { return monitor.Overview(ctx) }))
 	mux.HandleFunc("GET /api/history", answer(func(ctx context.Context) any { return history.All(ctx) }))
 	application.ServeWindows(mux, app)
+	application.ServeRules(mux, app)
 	mux.HandleFunc("GET /api/topology", answer(func(context.Context) any { return app.Describe() }))
 	mux.HandleFunc("GET "+application.TracePath, application.Trace(app, application.TracePath))
 	mux.HandleFunc("GET "+application.OwnTracePath, application.Trace(app, application.OwnTracePath))

@@ -130,6 +130,14 @@ func (p *Part) Check() error {
 // Ended reports whether the task has left this instance.
 func (p *Part) Ended() bool { return p.ended.Load() }
 
+// Store returns one of the stores, or nil. Only its committed contents may be read.
+func (p *Part) Store(name string) statestore.Core {
+	if i := slices.IndexFunc(p.stores, func(s statestore.Core) bool { return s.Name() == name }); i >= 0 {
+		return p.stores[i]
+	}
+	return nil
+}
+
 // View returns the committed contents of one of the stores.
 func (p *Part) View(store string) (statestore.RawView, error) {
 	if p.task != nil {

@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"strconv"
 
-	"github.com/millrace/millrace/internal/encoding/jsonfields"
 	"github.com/millrace/millrace/internal/dsl/windowspec"
+	"github.com/millrace/millrace/internal/encoding/jsonfields"
 	"github.com/millrace/millrace/internal/encoding/nullable"
 	"github.com/millrace/millrace/internal/encoding/serdecore"
 	"github.com/millrace/millrace/internal/engine/instance"

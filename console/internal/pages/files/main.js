@@ -12,6 +12,7 @@ import {Cluster} from './cluster.js'
 import {Connectors} from './connectors.js'
 import {DeadLetters} from './letters.js'
 import {Groups} from './groups.js'
+import {Rules} from './rules.js'
 import {Schemas} from './schemas.js'
 import {SQL} from './sql.js'
 import {Stores} from './stores.js'
@@ -22,6 +23,7 @@ import {Transactions} from './transactions.js'
 const pages = [
   ['app', 'Application', Application, true],
   ['stores', 'Stores', Stores, true],
+  ['rules', 'Rules', Rules, true],
   ['trace', 'Trace', Trace, true],
   ['charts', 'Last hour', Charts, true],
   ['letters', 'Dead letters', DeadLetters, true],
@@ -87,6 +89,7 @@ const Console = () => {
   const stale = useStale()
   const alone = data?.subTopologies.length === 0 // a cluster without an application
   const shown = pages.filter(([, , , application]) => !alone || !application).filter(([id]) => id !== 'sql' || data?.sql)
+    .filter(([id]) => id !== 'rules' || data?.subTopologies.some(s => s.nodes.some(n => /^rules-\d/.test(n.name))))
   const page = shown.find(([id]) => id === name) ?? shown[0]
   const app = data?.application || 'Millrace'
   useEffect(() => { document.title = `${page[1]} · ${app}` }, [page[1], app])
