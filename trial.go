@@ -37,6 +37,9 @@ func watchTrial(ctx context.Context, t *processor.Topology, cfg Config, options 
 	if !options.From.IsZero() && !options.Until.IsZero() && !options.From.Before(options.Until) {
 		return trial.Report{}, errors.New("the range of the trial is empty: its start is not before its end")
 	}
+	if options.Rule != nil && options.Savepoint != "" {
+		return trial.Report{}, errors.New("the trial of a rule starts without state, so it takes no savepoint")
+	}
 	log := cmp.Or(cfg.Engine.Logger, slog.Default())
 	quiet := slog.New(warnings{log.Handler()})
 	dir, err := newScratch(os.TempDir())

@@ -24,15 +24,20 @@ type trialFlags struct {
 	on, calls, json bool
 	from            timeflag.Value
 	rows, savepoint string
+	rule            *trial.Rule
 }
 
 func (t *trialFlags) define(f *flag.FlagSet) {
 	f.BoolVar(&t.on, "trial", false, "replay the deployed application's input in private, report the rows that differ, and exit; with status 3 if there are any")
 	f.Var(&t.from, "trial-from", "like --trial, but compare only the rows from this event `time` on; see also --until")
 	f.StringVar(&t.savepoint, "trial-savepoint", "", "like --trial, but start with the state of the savepoint in this `directory`")
+	f.Func("trial-rule", "like --trial, but report the matches of the rule in this `JSON`, which has a pattern, and may have a name, conditions and a detection", func(text string) error {
+		t.rule = &trial.Rule{}
+		return json.Unmarshal([]byte(text), t.rule, json.RejectUnknownMembers(true))
+	})
 	f.BoolVar(&t.calls, "trial-calls", false, "like --trial, but let MapValuesAsync call its function")
 	f.BoolVar(&t.json, "trial-json", false, "like --trial, but print the report as JSON")
-	f.StringVar(&t.rows, "trial-rows", "", "like --trial, and write all rows that differ to this `file`, as JSON lines")
+	f.StringVar(&t.rows, "trial-rows", "", "like --trial, and write all rows that differ, or all matches of a rule, to this `file`, as JSON lines")
 }
 
 func (t *trialFlags) wanted() bool { return *t != trialFlags{} }
@@ -53,7 +58,9 @@ func (s *settings) runTrial(ctx context.Context, t *processor.Topology) error {
 	if s.files.wanted() || s.given["finish"] != nil {
 		return errors.New("a trial follows the deployed application, so it takes neither files nor --finish")
 	}
-	report, err := s.trialWithRows(ctx, t, trial.Options{From: s.trial.from.Time, Until: end.Time, Savepoint: s.trial.savepoint, Calls: s.trial.calls})
+	report, err := s.trialWithRows(ctx, t, trial.Options{
+		From: s.trial.from.Time, Until: end.Time, Savepoint: s.trial.savepoint, Calls: s.trial.calls, Rule: s.trial.rule,
+	})
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("the trial was interrupted")
@@ -91,6 +98,7 @@ func (s *settings) trialWithRows(ctx context.Context, t *processor.Topology, opt
 	buffered := bufio.NewWriter(file)
 	lines := jsontext.NewEncoder(buffered)
 	options.OnDifference = func(d trial.Difference) error { return json.MarshalEncode(lines, d) }
+	options.OnMatch = func(m trial.Match) error { return json.MarshalEncode(lines, m) }
 	report, err := watchTrial(ctx, t, s.Config, options, watch)
 	if closing := errors.Join(buffered.Flush(), file.Close()); closing != nil {
 		return trial.Report{}, fmt.Errorf("--trial-rows: %w", closing)

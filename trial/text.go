@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"strings"
 	"text/tabwriter"
-	"time"
 	"unicode"
 )
 
 // String returns the report as a table, followed by the examples, the notes and a verdict.
 func (r Report) String() string {
+	if r.Matches != nil {
+		return r.ruleText()
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "Trial of %s over %d input records\n\n", r.Application, r.Records)
 	r.writeTable(&b)
@@ -23,9 +25,7 @@ func (r Report) String() string {
 		}
 		total.Equal, total.Changed, total.Pending = total.Equal+result.Equal, total.Changed+result.Differences(), total.Pending+result.Pending
 	}
-	if len(r.Notes) > 0 {
-		fmt.Fprintf(&b, "\nNotes:\n  %s\n", strings.Join(r.Notes, "\n  "))
-	}
+	r.writeNotes(&b)
 	fmt.Fprintf(&b, "\n%d of %d compared rows differ.", total.Changed, total.Equal+total.Changed)
 	if total.Pending > 0 {
 		fmt.Fprintf(&b, " Pending rows: %d.", total.Pending)
@@ -34,6 +34,12 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, " Topics and stores not compared: %d.", skipped)
 	}
 	return b.String()
+}
+
+func (r Report) writeNotes(b *strings.Builder) {
+	if len(r.Notes) > 0 {
+		fmt.Fprintf(b, "\nNotes:\n  %s\n", strings.Join(r.Notes, "\n  "))
+	}
 }
 
 func (r Report) writeTable(b *strings.Builder) {
@@ -69,7 +75,7 @@ func (r Result) writeDetails(b *strings.Builder) {
 		fmt.Fprintf(b, "\n%s:\n", r.title())
 	}
 	for _, d := range r.Examples {
-		fmt.Fprintf(b, "  %s %s at %s\n", d.Kind, brief(d.Key, 0), time.UnixMilli(d.Timestamp).UTC().Format(time.RFC3339Nano))
+		fmt.Fprintf(b, "  %s %s at %s\n", d.Kind, brief(d.Key, 0), timeText(d.Timestamp))
 		same := 0
 		for same < min(len(d.Deployed), len(d.New)) && d.Deployed[same] == d.New[same] {
 			same++

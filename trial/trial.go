@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package trial has the options and the report of a trial: a run of a new version over the history of a deployed
-// application, which finds the results that differ. Start one with millrace.Trial, or with the flag --trial.
+// application, which finds the results that differ. Start one with millrace.Trial, or with the flag --trial. A
+// trial can also find the matches that a [Rule] would have had.
 package trial
 
 import (
@@ -28,6 +29,11 @@ type Options struct {
 	Calls bool
 	// OnDifference is called for each row that differs. An error ends the trial. Default: none.
 	OnDifference func(Difference) error
+	// Rule makes the trial find the matches of a rule, in place of differences. From and Until then bound the events,
+	// and Savepoint must be empty. Default: none.
+	Rule *Rule
+	// OnMatch is called for each match of Rule, in order of time and key. An error ends the trial. Default: none.
+	OnMatch func(Match) error
 }
 
 // A Report is the outcome of a trial.
@@ -36,6 +42,8 @@ type Report struct {
 	Records     int64    `json:"records"` // the input records that were replayed
 	Results     []Result `json:"results"`
 	Notes       []string `json:"notes"` // the reasons why the replay may differ from the past
+	// Matches replaces Results in the trial of a rule.
+	Matches *Matches `json:"matches,omitzero"`
 }
 
 // Differs reports whether any row differs.

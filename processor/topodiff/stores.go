@@ -58,6 +58,7 @@ func (c comparison) globalStore(it *Item, old, now *store) {
 	if old.Changelog != now.Changelog || c.otherApplication() || c.detailed && old.Encodings != now.Encodings {
 		it.becomes(Rebuilt)
 		it.note("each instance rebuilds it from "+now.Changelog, allowTime)
+		rules(it, old, now)
 	} else if changes := c.fields(old.Encodings, now.Encodings, ""); len(changes.Lost) > 0 {
 		it.lose(strings.Join(changes.Lost, "; "), "keep the fields, or write the rows in their new format to another topic")
 	}
@@ -173,6 +174,18 @@ func (c comparison) explainFormatChange(it *Item, old, now *store) {
 
 func windowsChange(old, now processor.StoreRules) string {
 	return fmt.Sprintf("its windows change from %q to %q", old.Windows, now.Windows)
+}
+
+// rules adds what it means that a global store is rebuilt, if it holds the rules of cep.DetectFrom.
+func rules(it *Item, old, now *store) {
+	switch {
+	case !strings.Contains(old.Encodings, "rules("):
+	case old.Changelog != now.Changelog:
+		it.lose("the rules in "+old.Changelog+" no longer hold", "copy them to "+now.Changelog+" with their timestamps, or keep the topic")
+	case old.Encodings != now.Encodings:
+		it.note("the conditions or limits of its rules change, so all rules are checked again: one that is no longer valid stops matching",
+			`keep the conditions that rules use, and look for rejections with "millrace rules list"`)
+	}
 }
 
 func stamps(it *Item, old, now processor.StoreRules) {

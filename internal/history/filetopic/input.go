@@ -11,8 +11,11 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/dsl/rulebook"
 	"github.com/millrace/millrace/internal/encoding/formats"
+	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/serde"
 )
 
 // An input is a binding of a topic that the topology reads.
@@ -37,6 +40,10 @@ func newInput(b Binding, source *plan.Node) (_ *input, err error) {
 	in.eventTime = source.EventTimes()
 	if in.inputOptions, err = optionsOf[inputOptions](b); err != nil {
 		return nil, err
+	}
+	if source.Log && in.Value == "" { // the source takes any text; it gets unknown columns too, and rejects them
+		in.values, in.Missing = newCodec(serdeconv.Text(serde.JSON[rulebook.Rule]())), "zero"
+		in.values.others = &shape{}
 	}
 	if in.times, err = newTimeFormat(in.TimeFormat, in.TimeZone); err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ type load struct {
 	clock
 	topic       string
 	table       bool // the records are the rows of a table
+	partitions  int32
 	keySuffix   int
 	partitioner partitioning.Partitioner
 	rows        int64
@@ -40,7 +41,7 @@ func (j *Job) Load(ctx context.Context, env Env) (err error) {
 	for _, in := range j.inputs {
 		i := slices.IndexFunc(loads, func(l *load) bool { return l.topic == in.Topic })
 		if i < 0 {
-			i, loads = len(loads), append(loads, j.newLoad(in))
+			i, loads = len(loads), append(loads, j.newLoad(in, env.Partitions))
 		}
 		if err := loads[i].read(ctx, env, in, uint32(i), sorter); err != nil {
 			return err
@@ -52,21 +53,26 @@ func (j *Job) Load(ctx context.Context, env Env) (err error) {
 		return err
 	}
 	defer client.Close()
-	var topics []string
-	for _, l := range loads {
-		j.timed, topics = j.timed || l.timed, append(topics, l.topic)
-	}
+	topics := map[string]int32{}
 	for _, out := range j.outputs {
-		topics = append(topics, out.Topic)
+		topics[out.Topic] = env.Partitions
 	}
-	if err := create(ctx, client, env.Partitions, topics); err != nil {
-		return err
+	for _, l := range loads {
+		j.timed, topics[l.topic] = j.timed || l.timed, l.partitions
+	}
+	for topic, partitions := range topics {
+		if err := create(ctx, client, topic, partitions); err != nil {
+			return err
+		}
 	}
 	return produce(ctx, env, client, loads, sorter)
 }
 
-func (j *Job) newLoad(in *input) *load {
-	l := &load{topic: in.Topic, keySuffix: in.source.KeySuffix, partitioner: in.source.Partitioner}
+func (j *Job) newLoad(in *input, partitions int32) *load {
+	l := &load{topic: in.Topic, partitions: partitions, keySuffix: in.source.KeySuffix, partitioner: in.source.Partitioner}
+	if in.source.Log {
+		l.partitions = 1
+	}
 	l.needs, l.table = uses(j.graph, sourcesOf(j.graph, in.Topic))
 	for _, n := range j.graph.Nodes { // a topic without a declaration may be joined with one that has one
 		l.partitioner = cmp.Or(l.partitioner, n.Partitioner)
@@ -107,7 +113,7 @@ func (l *load) admit(in *input, r *record) (int64, error) {
 		return 0, fmt.Errorf("its record has %d bytes, and the limit is %d", size, recordBytes)
 	}
 	at, err := l.timeOf(in, r)
-	if in.Order == "file" {
+	if in.Order == "file" || in.source.Log {
 		at = 0
 	}
 	return at, err
@@ -141,15 +147,10 @@ func recordOf(entry []byte) (r record) {
 	return r
 }
 
-// create creates topics that are not compacted, so that no record vanishes while the run lasts.
-func create(ctx context.Context, client *kgo.Client, partitions int32, topics []string) error {
-	slices.Sort(topics)
-	made, err := kadm.NewClient(client).CreateTopics(ctx, partitions, -1, map[string]*string{"retention.ms": new("-1")}, slices.Compact(topics)...)
-	if err == nil {
-		err = made.Error()
-	}
-	if err != nil {
-		return fmt.Errorf("create the topics: %w", err)
+// create creates a topic that is not compacted, so that no record vanishes while the run lasts.
+func create(ctx context.Context, client *kgo.Client, topic string, partitions int32) error {
+	if _, err := kadm.NewClient(client).CreateTopic(ctx, partitions, -1, map[string]*string{"retention.ms": new("-1")}, topic); err != nil {
+		return fmt.Errorf("create topic %s: %w", topic, err)
 	}
 	return nil
 }
@@ -180,7 +181,7 @@ func produce(ctx context.Context, env Env, client *kgo.Client, loads []*load, so
 			env.Status.Show("loading: %d of %d rows", sent, total)
 		}
 		client.Produce(ctx, &kgo.Record{
-			Topic: l.topic, Partition: l.partition(r, env.Partitions), Key: r.key, Value: r.value, Timestamp: time.UnixMilli(r.timestamp),
+			Topic: l.topic, Partition: l.partition(r), Key: r.key, Value: r.value, Timestamp: time.UnixMilli(r.timestamp),
 		}, done)
 		return ctx.Err()
 	})
@@ -192,9 +193,9 @@ func produce(ctx context.Context, env Env, client *kgo.Client, loads []*load, so
 
 // partition returns a record's partition. Records without a key share a partition if they have the same time, so that
 // they keep their order.
-func (l *load) partition(r record, partitions int32) int32 {
+func (l *load) partition(r record) int32 {
 	if r.key == nil {
-		return partitioning.Murmur2.Partition(binary.BigEndian.AppendUint64(nil, uint64(r.timestamp)), partitions)
+		return partitioning.Murmur2.Partition(binary.BigEndian.AppendUint64(nil, uint64(r.timestamp)), l.partitions)
 	}
-	return l.partitioner.Partition(r.key[:max(0, len(r.key)-l.keySuffix)], partitions)
+	return l.partitioner.Partition(r.key[:max(0, len(r.key)-l.keySuffix)], l.partitions)
 }

@@ -51,7 +51,7 @@ func (r *run) findInputs() (inputs []*input, _ error) {
 			if sources[0].Internal || r.writes(topic) {
 				continue
 			}
-			if _, ok := r.cut.topics[topic]; !ok {
+			if _, ok := r.cut.topics[topic]; !ok && !sources[0].Log { // the new version would create its log
 				return nil, fmt.Errorf("input topic %q does not exist on these brokers", topic)
 			}
 			inputs = append(inputs, &input{topic: topic, sub: sub, sources: sources, first: sub.PrecedenceOf(topic).First, lostUntil: always})
@@ -152,8 +152,8 @@ func (r *run) createTopics(ctx context.Context) error {
 	for _, in := range r.inputs {
 		partitions = max(partitions, r.cut.topics[in.topic].Partitions)
 		r.private.Limit(in.topic, anySize)
-		topics = append(topics, kafkaio.NewTopic{Name: in.topic, Partitions: r.cut.topics[in.topic].Partitions, Replication: 1, Configs: map[string]string{
-			maxBytes: strconv.Itoa(anySize), "message.timestamp.after.max.ms": strconv.FormatInt(never, 10),
+		topics = append(topics, kafkaio.NewTopic{Name: in.topic, Partitions: max(r.cut.topics[in.topic].Partitions, 1), Replication: 1, Configs: map[string]string{
+			maxBytes: strconv.Itoa(anySize), "message.timestamp.after.max.ms": strconv.FormatInt(never, 10), retentionMs: "-1",
 		}})
 	}
 	for _, name := range r.plan.Written(r.policies()) {
@@ -163,6 +163,8 @@ func (r *run) createTopics(ctx context.Context) error {
 		}
 		if limit := r.cut.configs[name][maxBytes]; limit != "" {
 			topic.Configs = map[string]string{maxBytes: limit}
+		} else if r.Rule != nil { // a match holds many events
+			topic.Configs = map[string]string{maxBytes: strconv.Itoa(anySize)}
 		}
 		topics = append(topics, topic)
 	}

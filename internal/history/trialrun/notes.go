@@ -32,14 +32,7 @@ func (r *run) noteStarts() {
 // noteLimits notes what does not replay.
 func (r *run) noteLimits() {
 	for _, in := range r.inputs {
-		switch {
-		case in.sources[0].Global:
-			r.note("topic %s is a global table: all records are joined with its present rows", in.topic)
-		case in.first:
-			r.note("topic %s is a table without event time: all records are joined with its present rows", in.topic)
-		case r.cut.compacts(in.topic):
-			r.note("topic %s is compacted: the values that compaction has removed do not replay", in.topic)
-		}
+		r.noteInput(in)
 		if in.lost() {
 			r.note("topic %s has lost its oldest records: the rows that may depend on them are not compared", in.topic)
 		}
@@ -59,6 +52,19 @@ func (r *run) noteLimits() {
 	}
 	if r.Engine.Guarantee == processor.AtLeastOnce {
 		r.note("under at-least-once, a deployed aggregate may include records twice after a crash")
+	}
+}
+
+// noteInput notes if an input lacks its history.
+func (r *run) noteInput(in *input) {
+	switch {
+	case in.sources[0].Log:
+	case in.sources[0].Global:
+		r.note("topic %s is a global table: all records are joined with its present rows", in.topic)
+	case in.first:
+		r.note("topic %s is a table without event time: all records are joined with its present rows", in.topic)
+	case r.cut.compacts(in.topic):
+		r.note("topic %s is compacted: the values that compaction has removed do not replay", in.topic)
 	}
 }
 

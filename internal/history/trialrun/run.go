@@ -10,7 +10,8 @@
 //  2. up to the upper bound. The deployed version may have these results.
 //  3. with all windows closed, because wall-clock time may have closed some in the deployed version.
 //
-// Package rowdiff compares the results. docs/guide/trial.md has the rules for users.
+// Package rowdiff compares the results. The trial of a rule (rule.go) uses the same copy, and compares nothing.
+// docs/guide/trial.md has the rules for users.
 package trialrun
 
 import (
@@ -80,6 +81,18 @@ func Run(ctx context.Context, t *processor.Topology, cfg Config) (_ trial.Report
 	if r.plan, err = graph.Build(); err != nil {
 		return trial.Report{}, err
 	}
+	try := r.tryVersion
+	if cfg.Rule != nil {
+		rule, err := newRuleRun(r, graph)
+		if err != nil {
+			return trial.Report{}, err
+		}
+		defer rule.addSink(graph)()
+		if r.plan, err = graph.Build(); err != nil {
+			return trial.Report{}, err
+		}
+		try = rule.try
+	}
 	r.flows = newFlows(graph.Nodes)
 	r.noteStarts()
 	end, err := graph.BeginTrial(&plan.Trial{Calls: cfg.Calls, OriginalOffset: r.offsets.original, WallTimer: r.noteWallTimer})
@@ -98,6 +111,11 @@ func Run(ctx context.Context, t *processor.Topology, cfg Config) (_ trial.Report
 		return trial.Report{}, err
 	}
 	defer r.private.Close()
+	return try(ctx)
+}
+
+// tryVersion compares the results of the new version with the deployed ones.
+func (r *run) tryVersion(ctx context.Context) (trial.Report, error) {
 	for _, step := range []func(context.Context) error{r.openRows, r.openSavepoint, r.survey, r.readDeployed, r.replay, r.readRest} {
 		if err := step(ctx); err != nil {
 			return trial.Report{}, err
@@ -186,6 +204,14 @@ func (r *run) replay(ctx context.Context) error {
 
 // runTo runs the new version up to an end, and adds its new results with the given origin.
 func (r *run) runTo(ctx context.Context, end processor.End, origin rowdiff.Origin) error {
+	if err := r.runApp(ctx, end, func(*processor.App) error { return nil }); err != nil {
+		return err
+	}
+	return r.readTried(ctx, origin)
+}
+
+// runApp runs the topology up to an end, and calls atEnd before it closes the application.
+func (r *run) runApp(ctx context.Context, end processor.End, atEnd func(*processor.App) error) error {
 	cfg := r.Engine
 	cfg.End = &end
 	app, err := processor.Start(ctx, r.topology, cfg)
@@ -195,7 +221,9 @@ func (r *run) runTo(ctx context.Context, end processor.End, origin rowdiff.Origi
 	running, stop := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() { r.Watch(running, app) })
-	_, err = app.AwaitEnd(ctx)
+	if _, err = app.AwaitEnd(ctx); err == nil {
+		err = atEnd(app)
+	}
 	stop()
 	watching.Wait()
 	if closing := app.Close(ctx); err == nil {
@@ -204,7 +232,7 @@ func (r *run) runTo(ctx context.Context, end processor.End, origin rowdiff.Origi
 	if err = errors.Join(err, r.offsets.failure()); err != nil {
 		return fmt.Errorf("run the new version: %w", err)
 	}
-	return r.readTried(ctx, origin)
+	return nil
 }
 
 // compare judges all rows.
