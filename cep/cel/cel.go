@@ -74,8 +74,8 @@ const (
 // variables holds the variables of one evaluation.
 type variables[T any] struct {
 	shapes *shapes
-	event T
-	match cep.Match[T]
+	event  T
+	match  cep.Match[T]
 }
 
 // ResolveName implements [cel.Activation].

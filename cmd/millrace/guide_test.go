@@ -231,7 +231,7 @@ func TestGuideOfTheBroker(t *testing.T) {
 // Every command has an example.
 func TestGuideIsComplete(t *testing.T) {
 	text := ""
-	for _, e := range slices.Concat(examplesOf(t, commandReference), examplesOf(t, consoleGuide), examplesOf(t, sqlGuide), examplesOf(t, mirrorTopicsGuide)) {
+	for _, e := range slices.Concat(examplesOf(t, commandReference), examplesOf(t, consoleGuide), examplesOf(t, sqlGuide), examplesOf(t, mirrorTopicsGuide), examplesOf(t, rulesGuide)) {
 		text += e.command + "\n"
 	}
 	for _, page := range []string{"../../docs/guide/first-service.md", "../../docs/guide/pipelines.md", "../../docs/guide/mirror.md", "../../docs/guide/registry.md", "../../docs/guide/trace.md", "../../docs/guide/savepoints.md", "../../docs/guide/export.md"} {

@@ -15,6 +15,7 @@
 //	millrace brokers list|remove
 //	millrace mirrors list|promote|stop|resume
 //	millrace app status|topology|stores|query|snapshot|restore|reset|rescale
+//	millrace rules list|try|publish|remove
 //	millrace sql [STATEMENT]
 //	millrace acls list|add|remove|explain
 //	millrace contexts set|use|list|delete
@@ -46,6 +47,7 @@ import (
 	"github.com/millrace/millrace/cmd/millrace/internal/partitions"
 	"github.com/millrace/millrace/cmd/millrace/internal/perf"
 	"github.com/millrace/millrace/cmd/millrace/internal/records"
+	"github.com/millrace/millrace/cmd/millrace/internal/rules"
 	"github.com/millrace/millrace/cmd/millrace/internal/running"
 	"github.com/millrace/millrace/cmd/millrace/internal/scaffold"
 	"github.com/millrace/millrace/cmd/millrace/internal/sqlcmd"
@@ -74,7 +76,7 @@ func newRoot(f *cli.Flags) *cobra.Command {
 		admin.NewTopics(f), admin.NewGroups(f), admin.NewTxns(f), admin.NewOffsets(f), admin.NewConfigs(f), admin.NewLogDirs(f), admin.NewApp(f, running.Commands(f)...),
 		mirroring.New(f), cli.NewContexts(), subjects.New(), sqlcmd.New(),
 		partitions.New(f), partitions.NewBrokers(f), links.New(f),
-		topology.New(), acls.New(f), admin.NewUsers(f), admin.NewQuotas(f),
+		topology.New(), rules.New(f), acls.New(f), admin.NewUsers(f), admin.NewQuotas(f),
 		records.NewProduce(f), records.NewConsume(f), perf.New(f), doctor.New(f))
 	root.Long = `Stream processing in Go, with a Kafka-compatible broker.
 

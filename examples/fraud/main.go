@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Fraud detects card testing: three small payments followed by a large one, within ten minutes and with no refund in
-// between.
+// Fraud finds suspicious card payments, by rules that change while it runs. The program names the conditions, and a
+// rule combines them: here, three small payments and then a large one, within ten minutes and with no refund between.
 //
 //	go run ./examples/fraud
-//	printf 'c1:{"amount":%s}\n' 1 2 1 900 | kcat -P -b 127.0.0.1:9092 -X partitioner=murmur2_random -t payments -K:
-//	kcat -C -b 127.0.0.1:9092 -t suspicious -f '%k %s\n'
+//	millrace rules publish card-test 'small{3} -> !refund -> large within 10m skip past last'
+//	printf 'c1:{"amount":%s}\n' 1 2 1 900 | millrace produce payments --key-separator :
+//	millrace consume suspicious
+//
+// docs/guide/rules.md continues from here.
 package main
 
 import (
-	"time"
-
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/kstream"
@@ -23,10 +24,11 @@ type Payment struct {
 	Amount float64 `json:"amount"`
 }
 
-// An Alert lists the amounts of the suspicious payments.
+// An Alert has the rule that matched, and the amounts of the suspicious payments.
 type Alert struct {
-	Small []float64 `json:"small"`
-	Large float64   `json:"large"`
+	Rule    string    `json:"rule"`
+	Version int64     `json:"version"`
+	Amounts []float64 `json:"amounts"`
 }
 
 // The topics, keyed by card.
@@ -35,25 +37,23 @@ var (
 	Suspicious = topic.JSON[string, Alert]("suspicious")
 )
 
-var triedOut = cep.Begin("small", func(p Payment) bool { return p.Amount > 0 && p.Amount < 5 }).Times(3).
-	NotFollowedBy("back", func(p Payment) bool { return p.Amount < 0 }).
-	FollowedBy("large", func(p Payment) bool { return p.Amount > 500 }).
-	Within(10 * time.Minute).
-	AfterMatch(cep.SkipPastLast)
+var rules = cep.Rules[Payment]{Topic: "fraud-rules", Conditions: cep.Conditions[Payment]{
+	"small":  cep.If(func(p Payment) bool { return p.Amount > 0 && p.Amount < 5 }),
+	"large":  cep.If(func(p Payment) bool { return p.Amount > 500 }),
+	"refund": cep.If(func(p Payment) bool { return p.Amount < 0 }),
+}}
 
 func alert(m cep.Match[Payment]) Alert {
-	var a Alert
-	for _, p := range m.Of("small") {
-		a.Small = append(a.Small, p.Amount)
+	a := Alert{Rule: m.Pattern(), Version: m.Version()}
+	for _, p := range m.All() {
+		a.Amounts = append(a.Amounts, p.Amount)
 	}
-	large, _ := m.Last("large")
-	a.Large = large.Amount
 	return a
 }
 
 func topology() *processor.Topology {
 	t := processor.NewTopology("fraud")
-	cep.Detect(kstream.From(t, Payments).GroupByKey(), "tried-out", triedOut, alert).To(Suspicious)
+	cep.DetectFrom(kstream.From(t, Payments).GroupByKey(), "cards", rules, alert).To(Suspicious)
 	return t
 }
 

@@ -7,12 +7,17 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/processor"
 	"github.com/millrace/millrace/processor/testdriver"
+	"github.com/millrace/millrace/topic"
 )
 
 func TestCardsThatAreTriedOut(t *testing.T) {
 	d := testdriver.New(t, topology())
+	d.Pipe(topic.JSON[string, cep.Rule](rules.Topic), processor.Record[string, cep.Rule]{
+		Key: "card-test", Value: cep.Rule{Pattern: "small{3} -> !refund -> large within 10m skip past last"},
+	})
 	for second, p := range []struct {
 		card   string
 		amount float64
@@ -25,7 +30,7 @@ func TestCardsThatAreTriedOut(t *testing.T) {
 	if len(got) != 1 || got[0].Key != "c1" {
 		t.Fatalf("got %+v, want card c1", got)
 	}
-	if diff := cmp.Diff(Alert{Small: []float64{1, 2, 1}, Large: 900}, got[0].Value); diff != "" {
+	if diff := cmp.Diff(Alert{"card-test", 1, []float64{1, 2, 1, 900}}, got[0].Value); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -176,6 +176,14 @@ type problem struct {
 
 func (p *problem) Error() string { return p.Detail }
 
+// Rejection returns the reason if err is the application's rejection of a rule.
+func Rejection(err error) (reason string, ok bool) {
+	if p, ok := errors.AsType[*problem](err); ok && p.Type == "urn:millrace:rejected" {
+		return p.Detail, true
+	}
+	return "", false
+}
+
 func responseError(resp *http.Response, text []byte) error {
 	var p problem
 	if json.Unmarshal(text, &p) == nil && p.Detail != "" {
@@ -193,6 +201,21 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 		return err
 	}
 	return errors.Join(json.UnmarshalRead(body, into), body.Close())
+}
+
+// Post sends a body to path, and ignores the body of a successful response.
+func (c *Client) Post(ctx context.Context, path string, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, c.flags.Timeout)
+	defer cancel()
+	client, err := c.client(true)
+	if err != nil {
+		return err
+	}
+	resp, err := c.sendAs(ctx, client, http.MethodPost, c.base(), path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
 }
 
 // lines passes every line of a response body to a callback.

@@ -83,6 +83,20 @@ func fromFile(ctx context.Context, path string) (*processor.Description, error) 
 	return fromProgram(ctx, path)
 }
 
+// CheckProgram returns an error unless an executable is a script, or has the flags of millrace.Main.
+func CheckProgram(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return errors.Unwrap(err) // the caller names the file
+	}
+	defer f.Close()
+	in := bufio.NewReaderSize(f, 1<<20)
+	if head, _ := in.Peek(2); string(head) != "#!" && !callsMain(in) {
+		return errors.New("it is not a built program that calls millrace.Main, so it might ignore its flags and start processing")
+	}
+	return nil
+}
+
 // callsMain reports whether an executable contains millrace.Main, which implements --describe. Stripped executables
 // still contain the name.
 func callsMain(in *bufio.Reader) bool {
