@@ -46,7 +46,7 @@ func Language[T any]() cep.Language[T] {
 			return evaluate(program, expression, &variables[T]{env.shapes, event, m})
 		}
 		if len(stages) > 0 {
-			return cep.IfSeen(met), nil
+			return cep.IfSeen(met).Reading(stages...), nil
 		}
 		return cep.If(func(event T) bool { return met(event, cep.Match[T]{}) }), nil
 	}

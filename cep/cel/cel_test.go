@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/millrace/millrace/cep"
 	"github.com/millrace/millrace/opt"
 )
 
@@ -171,6 +172,16 @@ func TestOnlyAnExpressionThatNamesAStageReadsTheMatch(t *testing.T) {
 		if _, got, err := env.compile(x); err != nil || !slices.Equal(got, want) {
 			t.Errorf("the stages of %s = %q, %v, want %q", x, got, err, want)
 		}
+	}
+}
+
+func TestAPatternNeedsTheStagesThatItsConditionsRead(t *testing.T) {
+	c, err := Language[payment]()(`size(match.smal) == 0`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := cep.Parse("small:_ -> c within 1m", cep.Conditions[payment]{"c": c}); err == nil || !strings.Contains(err.Error(), `"smal"`) {
+		t.Errorf("Parse = %v, want an error about the stage smal", err)
 	}
 }
 
