@@ -3,11 +3,9 @@
 package trialrun
 
 import (
+	"cmp"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/millrace/millrace/internal/dsl/windowspec"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/statestore"
 )
@@ -92,10 +90,8 @@ func (f flows) memory(sources, writers []*plan.Node) (ms int64) {
 		if n.OwnState {
 			return never
 		}
-		for _, st := range n.Stores {
-			if ms = later(ms, memoryOf(st)); ms == never {
-				return never
-			}
+		if ms = later(ms, memoryOf(n)); ms == never {
+			return never
 		}
 	}
 	return ms
@@ -109,22 +105,23 @@ func later(at, by int64) int64 {
 	return at + by
 }
 
-func memoryOf(st *plan.Store) int64 {
-	switch st.Rows.Format {
-	case plan.HeldRows, plan.WaitingRows, plan.UnmatchedRows, plan.RetryRows: // they only delay records
+// memoryOf returns the reach that an operator adds, or never. It omits the grace period, because a trial measures how
+// far its input is out of order.
+func memoryOf(n *plan.Node) int64 {
+	stores := slices.DeleteFunc(slices.Clone(n.Stores), onlyDelays)
+	if len(stores) == 0 {
 		return 0
-	case plan.DuplicateRows, plan.ThrottleRows: // each record that passes depends on the one before
-		return never
-	default:
 	}
-	w, ok := windowOptions(st.Empty())
-	switch {
-	case !ok || w.Duplicates && strings.Contains(st.Rules.Windows, "-"): // a join with a negative bound reaches beyond its size
+	st := slices.MaxFunc(stores, func(a, b *plan.Store) int { return cmp.Compare(a.ReachMs, b.ReachMs) })
+	// Without fixed windows, as in sessions, patterns and DropDuplicates, each result may depend on the one before.
+	if st.ReachMs == 0 || st.Rules.Windows == "" || n.Sessions {
 		return never
-	case windowspec.Time(w.Calendar).IsCalendar():
-		return w.Size + 2*time.Hour.Milliseconds() // a change of the clocks lengthens a window
 	}
-	return w.Size + 1 // a sliding window may begin right after a record
+	return st.ReachMs - st.Rules.GraceMs
+}
+
+func onlyDelays(st *plan.Store) bool {
+	return slices.Contains([]plan.RowFormat{plan.HeldRows, plan.WaitingRows, plan.UnmatchedRows, plan.RetryRows}, st.Rows.Format)
 }
 
 // updates reports whether a sink writes the successive values of rows, whose number and order may vary between runs. The
