@@ -328,3 +328,19 @@ func TestAPanicInAPunctuationMeetsThePolicy(t *testing.T) {
 		t.Errorf("%d calls, told %v; want 3 and boom", calls, told)
 	}
 }
+
+func TestAMergedTaskDoesNotStartWithoutTheTimesOfItsKeys(t *testing.T) {
+	unread := errors.New("no response")
+	start := func(metadata string) error {
+		_, err := task.New(task.Config{Sub: joined(t).Subs[0], Out: &outputs{}, MergedErr: unread, Start: map[string]task.Origin{"a": {Metadata: metadata}}})
+		return err
+	}
+	times := task.RescaledTimesOf(map[string]string{"a": task.NewMetadata()})
+	if err := start(times.Metadata("a")); err != nil {
+		t.Errorf("a task that was not merged: %v", err)
+	}
+	times.MarkMerged()
+	if err := start(times.Metadata("a")); !errors.Is(err, unread) {
+		t.Errorf("a merged task: %v, want %v", err, unread)
+	}
+}
