@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/kstream"
@@ -127,4 +128,19 @@ func TestUnreadRecordsDoNotBecomeLateBehindAnEarlierBacklog(t *testing.T) {
 	s.rescale(s.options(6))
 	s.sendHours(-9, -5, behind)
 	s.refused(s.options(7), "would make them late")
+}
+
+func TestAGrownInputIsNotSortedBlindlyAfterAReset(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, bundled(t), 4)
+	s.client = overThree
+	s.sendHistory(0, 50)
+	var start kadm.Offsets
+	for n := range int32(4) {
+		start.AddOffset(s.topic("orders"), n, 0, -1)
+	}
+	s.must(s.admin.CommitAllOffsets(s.ctx, s.way.Group, start))
+	o := s.options(4)
+	o.RewriteInputs = true
+	s.refused(o, "pass --ordered-by-timestamp")
 }

@@ -16,7 +16,7 @@ import (
 // check are merged in the order in which they were written, just like those that arrive after the rescale.
 func (j *job) checkMergeable(ctx context.Context, source string) error {
 	if !j.merges(source) {
-		return nil
+		return j.checkSortable(ctx, source)
 	}
 	s, backlog := j.Layout.Sources[source], plan.BacklogTopic(j.app, source)
 	remedy := fmt.Sprintf("let the application read them first (--until-end), or choose a multiple of %d partitions", s.Partitions)
@@ -44,6 +44,23 @@ func (j *job) checkMergeable(ctx context.Context, source string) error {
 		return err
 	}
 	return fmt.Errorf("input %q has unread records from before those that an earlier rescale has left, so merging its partitions would make them late: %s", source, remedy)
+}
+
+// checkSortable covers an input that has gained partitions without a layout to show it, as after a reset. Sorting its
+// older records merges partitions too.
+func (j *job) checkSortable(ctx context.Context, input string) error {
+	if !j.Stateless || j.OrderedByTimestamp {
+		return nil
+	}
+	l, err := j.Log(ctx, input)
+	if err != nil {
+		return err
+	}
+	if strays, err := j.hasStrays(ctx, l, l.Partitions()); !strays {
+		return err
+	}
+	return fmt.Errorf("input %q has unread records outside the partitions of their keys, and merging them by their Kafka timestamps could make them late: "+
+		"if the timestamps are in event-time order, pass --ordered-by-timestamp; otherwise load the input again", input)
 }
 
 // firstUnread returns the timestamp of the first unread record in each partition of a topic that has one.

@@ -93,7 +93,7 @@ func (j *job) planInput(ctx context.Context, input string) error {
 		if err != nil {
 			return err
 		}
-		if strays, err := j.hasStrays(ctx, l); !strays {
+		if strays, err := j.hasStrays(ctx, l, j.Target); !strays {
 			return err
 		}
 	}

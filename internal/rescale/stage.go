@@ -168,17 +168,17 @@ func (j *job) distributeUnread(ctx context.Context, input string, route router) 
 		return nil, err
 	}
 	next := j.Before[input].Next
-	if strays, err := j.hasStrays(ctx, l); !strays {
+	if strays, err := j.hasStrays(ctx, l, j.Target); !strays {
 		return next, err
 	}
 	return l.Ends, merge(ctx, j.Readers(l, next, l.Ends), route)
 }
 
-// hasStrays reports whether any unread record of an input is outside the new partition of its key.
-func (j *job) hasStrays(ctx context.Context, l topicadmin.Log) (bool, error) {
+// hasStrays reports whether any unread record of an input is outside the partition of its key, out of count.
+func (j *job) hasStrays(ctx context.Context, l topicadmin.Log, count int32) (bool, error) {
 	hash := j.Layout.Hash(j.Layout.Sources[l.Name].Place)
 	for n, r := range j.Readers(l, j.Before[l.Name].Next, l.Ends) {
-		if stray, err := hash.Stray(ctx, r, kafkaio.Partition{Topic: l.Name, Num: int32(n)}, j.Target); stray != "" || err != nil {
+		if stray, err := hash.Stray(ctx, r, kafkaio.Partition{Topic: l.Name, Num: int32(n)}, count); stray != "" || err != nil {
 			return stray != "", err
 		}
 	}
