@@ -22,7 +22,7 @@ type Merges map[string][]Merge
 func (all Merges) Times(name string) plan.KeyTimes {
 	merges := slices.DeleteFunc(slices.Clone(all[name]), func(m Merge) bool { return len(m.Times) == 0 })
 	times := plan.KeyTimes{Latest: plan.NoTime, Of: func(key []byte) int64 {
-		at := int64(plan.NoTime)
+		at := plan.NoTime
 		for _, m := range merges {
 			at = max(at, m.Times[m.Hash.Of(key, int32(len(m.Times)))])
 		}

@@ -70,7 +70,7 @@ func (h RescaledTimes) Observed(step string) int64 {
 // Beyond returns the latest time of h that has no counterpart in one of the merged tasks, because the task or one of
 // its operators had seen no record. It is negative if there is none.
 func (h RescaledTimes) Beyond(old RescaledTimes) int64 {
-	latest := int64(plan.NoTime)
+	latest := plan.NoTime
 	if h.observed != nil && (old.observed == nil || old.stream < 0) {
 		latest = h.latest
 	}
