@@ -116,3 +116,28 @@ func ExampleKStream_ProcessValuesWith() {
 	// Output:
 	// ann tea from partition 0
 }
+
+func ExampleOnTimer() {
+	readings, alerts := topic.Of[string, int64]("readings"), topic.Of[string, string]("alerts")
+	onReading := func(pc *processor.Context[string, string], r processor.Record[string, int64]) error {
+		return pc.Timers().Set("silent", r.Timestamp+time.Minute.Milliseconds())
+	}
+	onTimer := func(pc *processor.Context[string, string], t processor.Timer[string]) error {
+		return pc.Forward(processor.Record[string, string]{Key: t.Key, Value: t.Name, Timestamp: t.Timestamp})
+	}
+	t := processor.NewTopology("example")
+	kstream.From(t, readings).Process("watch", onReading, kstream.OnTimer(onTimer)).To(alerts)
+
+	var tb testdriver.Panics
+	defer tb.Done()
+	d := testdriver.New(&tb, t)
+	d.Pipe(readings, processor.Record[string, int64]{Key: "hall", Value: 20, Timestamp: 0})
+	d.Pipe(readings, processor.Record[string, int64]{Key: "roof", Value: 12, Timestamp: 10_000})
+	d.Pipe(readings, processor.Record[string, int64]{Key: "hall", Value: 21, Timestamp: 50_000})
+	d.Pipe(readings, processor.Record[string, int64]{Key: "hall", Value: 21, Timestamp: 90_000})
+	for _, r := range d.ReadAll(alerts) {
+		fmt.Println(r.Timestamp, r.Key, r.Value)
+	}
+	// Output:
+	// 70000 roof silent
+}

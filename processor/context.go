@@ -74,9 +74,10 @@ func (pc *Context[K, V]) WallTime() int64 { return pc.scope().WallTime() }
 // A Cancel stops a timer. It may be called from the timer's function, and more than once.
 type Cancel func()
 
-// EveryStreamTime starts a timer (a punctuation, in Kafka Streams) that calls fn with the stream time. It fires after
+// EveryStreamTime starts a punctuation: a periodic timer of the task that calls fn with the stream time. It fires after
 // the first record, and then after each record that advances stream time past a multiple of the interval every. If
-// stream time skips several multiples, fn is called once. A restarted task continues the same schedule.
+// stream time skips several multiples, fn is called once. A restarted task continues the same schedule. For a
+// deadline of one key, see [Context.Timers].
 func (pc *Context[K, V]) EveryStreamTime(every time.Duration, fn func(at int64) error, options ...Anchor) Cancel {
 	return pc.schedule(plan.Schedule{Every: every.Milliseconds(), Start: plan.NoTime}, fn, options)
 }

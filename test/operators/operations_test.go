@@ -444,6 +444,20 @@ var joined = []operation{
 		}
 		return []result{{r.key, "blue" + text(r.value)}}
 	})},
+	{"process-global", inOrder, func(in inputs) texts {
+		return in.clicks.ProcessValues("process-global", func(pc *processor.Context[string, string], r processor.Record[string, int64]) error {
+			colour, _, err := in.colours.In(pc).Get(parity(r.Key, r.Value))
+			if err != nil {
+				return err
+			}
+			return pc.Forward(processor.Record[string, string]{Value: colour + text(r.Value), Timestamp: r.Timestamp})
+		}, in.colours)
+	}, one(func(r record) result {
+		if r.value%2 != 0 {
+			return same(r)
+		}
+		return result{r.key, "blue" + text(r.value)}
+	})},
 	{"left-join-global", inOrder, func(in inputs) texts {
 		return in.clicks.LeftJoinGlobal(in.colours, parity, func(v int64, colour opt.V[string]) string { return colour.Value + text(v) })
 	}, one(func(r record) result {
