@@ -95,7 +95,7 @@ type timerCost struct {
 	peakMiB     int64
 }
 
-// fireThroughKills kills the program twice while it sets n timers and twice while it fires them, and checks its output.
+// fireThroughKills kills the program after each third of its input and of its n timers, and checks its output.
 func fireThroughKills(t *testing.T, addr, name string, n int64) (cost timerCost) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience*time.Duration(1+n/1_000_000))
