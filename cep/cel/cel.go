@@ -18,6 +18,7 @@ package cel
 import (
 	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 
 	"cel.dev/cel-go/cel"
@@ -56,6 +57,9 @@ func Language[T any]() cep.Language[T] {
 func evaluate(program cel.Program, expression string, vars cel.Activation) bool {
 	result, _, err := program.Eval(vars)
 	if err != nil {
+		if strings.HasPrefix(err.Error(), "no such overload") {
+			err = fmt.Errorf("%w: a value is null, or has another type than its operator needs", err)
+		}
 		panic(fmt.Errorf("%s: %w", expression, err))
 	}
 	met, ok := result.(types.Bool)

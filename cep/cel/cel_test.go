@@ -154,6 +154,7 @@ func TestMistakesHaveTheirReason(t *testing.T) {
 		{`event.count / 0 == 1`, "failed", "event.count / 0 == 1: division by zero"},
 		{`event.card.parent.parent.country == "DE"`, "failed", "country"},
 		{`event.numbers.filter(n, n > 0).last() > 0`, "failed", "last() of an empty list"},
+		{"event.`user-note`.startsWith('a')", "failed", "a value is null"},
 		{`event.extra.score`, "failed", "type double, not bool"},
 	} {
 		got := judge(env, c[0], big)
