@@ -85,16 +85,16 @@ func TestWrongStructsSayWhy(t *testing.T) {
 	count, elsewhere := agg.Count[int64](), int64(0)
 	keeping := agg.Of(func() secretive { return secretive{} }, func(s secretive, x int64) secretive { return secretive{1, append(s.hidden, x)} })
 	for want, define := range map[string]func(*odd, *agg.Fields[int64]){
-		"the function is nil":                   nil,
-		"no field of agg_test.odd":              func(*odd, *agg.Fields[int64]) {},
-		"odd.private would not be stored":       func(o *odd, f *agg.Fields[int64]) { f.Set(&o.private, count) },
-		"odd.Skipped would not be stored":       func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Skipped, count) },
-		"does not point to a field":             func(_ *odd, f *agg.Fields[int64]) { f.Set(&elsewhere, count) },
-		"*int64 that was passed to Set":         func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Inner.Count, count) },
-		"odd.Top: agg.TopBy: n is 0":            func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Top, agg.TopBy(0, driver, self)) },
-		"odd.Inner: the aggregator is nil":      func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Inner, nil) },
-		"declare its copy with agg.InPlace":     func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Secret, keeping) },
-		"keep the default serde for the store":  func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Top, agg.TopBy(1, driver, self)) },
+		"the function is nil":                  nil,
+		"no field of agg_test.odd":             func(*odd, *agg.Fields[int64]) {},
+		"odd.private would not be stored":      func(o *odd, f *agg.Fields[int64]) { f.Set(&o.private, count) },
+		"odd.Skipped would not be stored":      func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Skipped, count) },
+		"does not point to a field":            func(_ *odd, f *agg.Fields[int64]) { f.Set(&elsewhere, count) },
+		"*int64 that was passed to Set":        func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Inner.Count, count) },
+		"odd.Top: agg.TopBy: n is 0":           func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Top, agg.TopBy(0, driver, self)) },
+		"odd.Inner: the aggregator is nil":     func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Inner, nil) },
+		"declare its copy with agg.InPlace":    func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Secret, keeping) },
+		"keep the default serde for the store": func(o *odd, f *agg.Fields[int64]) { f.Set(&o.Top, agg.TopBy(1, driver, self)) },
 		"odd.Inner has two aggregators": func(o *odd, f *agg.Fields[int64]) {
 			f.Set(&o.Inner, agg.Struct(plainFields))
 			f.Set(&o.Inner, agg.Struct(plainFields))

@@ -136,7 +136,7 @@ func topology() *processor.Topology {
 		MapTo(Hours, hour)
 
 	kstream.From(t, Pings).GroupByKey().
-		Sessions(window.Session(10 * time.Minute).Grace(grace)).
+		Sessions(window.Session(10*time.Minute).Grace(grace)).
 		Emit(window.OnClose).
 		Count("shifts").
 		MapTo(Shifts, shift)
