@@ -110,7 +110,7 @@ func TestEndpointsAreGuardedLikeTheConsoleAndCannotReplaceIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer in.Close(t.Context())
+	defer func() { check(t, in.Close(t.Context())) }()
 	if err := in.Handle("/api/hello/{name}", hello); err != nil {
 		t.Fatal(err)
 	}
