@@ -65,7 +65,7 @@ func read(t *testing.T, flag, content string) (records []string, _ error) {
 		return nil, err
 	}
 	in := j.inputs[0]
-	l := j.newLoad(in)
+	l := j.newLoad(in, 1)
 	l.nextFile()
 	err = in.read(t.Context(), b.Path, slog.New(slog.DiscardHandler), func(r record) error {
 		at, err := l.admit(in, &r)
