@@ -56,7 +56,7 @@ func (n sizesUpTo) EstimateCallCost(function, _ string, target *cost.AstNode, _ 
 	if known := (*target).ComputedSize(); known != nil {
 		size = known.Max
 	}
-	return &cost.CallEstimate{CostEstimate: cost.CostEstimate{Max: size}}
+	return &cost.CallEstimate{CostEstimate: cost.Estimate{Max: size}}
 }
 
 // actualCost counts the calls for which CEL would assume a constant cost.
