@@ -3,8 +3,10 @@
 package console_test
 
 import (
+	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
@@ -16,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/processor"
 )
 
 // addresses finds what pages and scripts ask the server for.
@@ -77,5 +80,15 @@ func TestTheConsoleWorksUnderAPrefix(t *testing.T) {
 	}
 	if !seen[server.URL+"/admin/files/api.js"] {
 		t.Errorf("the page loads %v", seen)
+	}
+}
+
+func TestAnAddressWithABadPrefixIsRejected(t *testing.T) {
+	unreachable := func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
+	for _, address := range []string{"shop:80/", "shop:80/admin/", "shop:80/a?b", "shop/admin", "/admin", "http://shop:80"} {
+		cfg := processor.Config{Brokers: []string{"broker.invalid:1"}, Dial: unreachable, Queries: processor.Queries{Address: address}}
+		if _, err := processor.Start(t.Context(), discarding(), cfg); err == nil || !strings.Contains(err.Error(), "the address of this instance") {
+			t.Errorf("Start with the address %q = %v, want an error about it", address, err)
+		}
 	}
 }
