@@ -185,7 +185,7 @@ func ruleTicks(rng *rand.Rand, n int) []ruleTick {
 		}
 		for ms := range int64(50) {
 			count++
-			tick.events = append(tick.events, record{fmt.Sprint("key-", rng.IntN(20)), count*ruleKinds + rng.Int64N(ruleKinds), now + 2*ms})
+			tick.events = append(tick.events, record{fmt.Sprint("key-", rng.IntN(60)), count*ruleKinds + rng.Int64N(ruleKinds), now + 2*ms})
 		}
 	}
 	return ticks
