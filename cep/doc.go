@@ -14,5 +14,5 @@
 //	alerts := cep.Detect(logins.GroupByKey(), "takeover", pattern, toAlert)
 //
 // Patterns match as in Apache Flink's CEP library or, with [Pattern.Preferred], as in SQL's MATCH_RECOGNIZE. [Parse]
-// reads a pattern from text.
+// reads a pattern from text, and [DetectFrom] reads patterns from a topic while the application runs.
 package cep
