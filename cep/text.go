@@ -3,6 +3,7 @@
 package cep
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -348,7 +349,8 @@ func (p *parser[T]) conditionAt(at int, name string) condition[T] {
 	c, ok := p.conditions[name]
 	if !ok {
 		p.at = at
-		p.fail("there is no condition %q: there are %s", name, strings.Join(slices.Sorted(maps.Keys(p.conditions)), ", "))
+		known := strings.Join(slices.Sorted(maps.Keys(p.conditions)), ", ")
+		p.fail("there is no condition %q: there are %s", name, cmp.Or(known, "none"))
 	}
 	c.c.names = []string{name}
 	return c.c
