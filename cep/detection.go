@@ -129,16 +129,14 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 			return err
 		}
 	}
-	d.matchers.cache.at(r.Value)
+	mayStart := d.matchers.at(r.Value)
 	has, err := d.present.has(r.Key)
-	if err != nil {
+	if err != nil || !has && !mayStart {
 		return err
 	}
-	cell, m := d.store.Cell, move{now: r.Timestamp, event: true, origin: at}
+	cell := d.store.Cell
 	if !has {
-		if cell, m.skip = d.store.NewCell, d.matchers.firstStart(); m.skip == len(d.matchers.starts) {
-			return nil
-		}
+		cell = d.store.NewCell
 	}
 	c, err := cell(rowKey[K]{kind: keyRow, key: r.Key})
 	if err != nil {
@@ -152,7 +150,7 @@ func (d *detection[K, V]) take(r *processor.Record[K, V], at origin) error {
 			return d.tooLate(*r, c.Value.last-r.Timestamp)
 		}
 	}
-	if err = d.update(r.Key, c, &m); errors.Is(err, ErrTooManyMatches) {
+	if err = d.update(r.Key, c, &move{now: r.Timestamp, event: true, origin: at}); errors.Is(err, ErrTooManyMatches) {
 		_, err = d.env.Failed(d.node, plan.Processing, 0, err)
 		return err
 	} else if err != nil {

@@ -9,6 +9,7 @@ type testCache[T any] struct {
 	numbers    map[*test[T]]int32
 	tests      []func(T) bool
 	asked, met []uint64 // bit sets, indexed by test number
+	presets    []uint64 // the tests that count as failed for each event, unless note says otherwise
 
 	sizeOf func(T) int32 // nil if sizes do not matter
 	size   int32         // of the event; 0 if it is not known yet
@@ -26,7 +27,20 @@ func (l *testCache[T]) number(t *test[T]) int32 {
 	n = int32(len(l.tests))
 	l.numbers[t], l.tests = n, append(l.tests, t.met)
 	if len(l.tests) > 64*len(l.asked) {
-		l.asked, l.met = append(l.asked, 0), append(l.met, 0)
+		l.asked, l.met, l.presets = append(l.asked, 0), append(l.met, 0), append(l.presets, 0)
+	}
+	return n
+}
+
+// preset sets whether the caller runs a test for each event, and notes it if it passes. That is faster than to cache
+// each failure. It returns the test's number, and ignores a nil test.
+func (l *testCache[T]) preset(t *test[T], on bool) int32 {
+	if t == nil {
+		return -1
+	}
+	n := l.number(t)
+	if l.presets[n/64] &^= 1 << (n % 64); on {
+		l.presets[n/64] |= 1 << (n % 64)
 	}
 	return n
 }
@@ -34,7 +48,8 @@ func (l *testCache[T]) number(t *test[T]) int32 {
 // at makes event the current event.
 func (l *testCache[T]) at(event T) {
 	l.event, l.size = event, 0
-	clear(l.asked)
+	copy(l.asked, l.presets)
+	clear(l.met)
 }
 
 // eventSize returns the size of the current event, or 0 if sizes do not matter.
@@ -65,7 +80,5 @@ func (l *testCache[T]) note(t int32, met bool) {
 	l.asked[word] |= bit
 	if met {
 		l.met[word] |= bit
-	} else {
-		l.met[word] &^= bit
 	}
 }

@@ -8,12 +8,15 @@ import "slices"
 // others only finish their partial matches.
 type matcherSet[T any] struct {
 	cache   *testCache[T]
-	limit   int               // see [matcher].limit
-	prepare func(*matcher[T]) // called for each new matcher; may be nil
+	limit   int                     // see [matcher].limit
+	prepare func(*matcher[T])       // called for each new matcher; may be nil
+	failed  func(test int32, v any) // takes the panic of a start's test; if it is nil, the panic goes on
 
 	all    map[*machine[T]]*matcher[T]
 	last   *matcher[T] // the last result of the method of
 	starts []start[T]
+	tested int           // the number of starts whose tests have run for the current event
+	passed []*start[T]   // those whose tests it has passed
 	round  int64         // counts the updates of rows: see [matcher].round
 	begun  []*matcher[T] // the last result of the method starting
 }
@@ -21,12 +24,10 @@ type matcherSet[T any] struct {
 // A start lists the matchers whose matches can start only with an event that passes one test. So an event costs as much
 // as the patterns have different first tests, and not as much as there are patterns.
 type start[T any] struct {
-	test     int32 // or noTest
+	test     *test[T] // nil for the matchers that can start without passing a test
+	number   int32    // of the test
 	matchers []*matcher[T]
 }
-
-// noTest is the test of the matchers that can start without passing one.
-const noTest = -1
 
 // of returns the matcher of a machine.
 func (ms *matcherSet[T]) of(m *machine[T]) *matcher[T] {
@@ -47,10 +48,10 @@ func (ms *matcherSet[T]) of(m *machine[T]) *matcher[T] {
 func (ms *matcherSet[T]) enable(m *machine[T]) {
 	s := ms.of(m)
 	s.draining = false
-	for _, t := range s.firstTests() {
+	for _, t := range m.firstTests() {
 		i := slices.IndexFunc(ms.starts, func(st start[T]) bool { return st.test == t })
 		if i < 0 {
-			i, ms.starts = len(ms.starts), append(ms.starts, start[T]{test: t})
+			i, ms.starts = len(ms.starts), append(ms.starts, start[T]{test: t, number: ms.cache.preset(t, true)})
 		}
 		ms.starts[i].matchers = append(ms.starts[i].matchers, s)
 	}
@@ -60,11 +61,12 @@ func (ms *matcherSet[T]) enable(m *machine[T]) {
 func (ms *matcherSet[T]) disable(m *machine[T]) {
 	s := ms.of(m)
 	s.draining = true
-	for _, t := range s.firstTests() {
+	for _, t := range m.firstTests() {
 		i := slices.IndexFunc(ms.starts, func(st start[T]) bool { return st.test == t })
 		st := &ms.starts[i]
 		if st.matchers = slices.DeleteFunc(st.matchers, func(other *matcher[T]) bool { return other == s }); len(st.matchers) == 0 {
 			ms.starts = slices.Delete(ms.starts, i, i+1)
+			ms.cache.preset(t, false)
 		}
 	}
 }
@@ -73,7 +75,7 @@ func (ms *matcherSet[T]) disable(m *machine[T]) {
 func (ms *matcherSet[T]) prune() {
 	all := ms.all
 	*ms.cache = testCache[T]{sizeOf: ms.cache.sizeOf}
-	ms.all, ms.last, ms.starts, ms.begun = map[*machine[T]]*matcher[T]{}, nil, nil, nil
+	ms.all, ms.last, ms.starts, ms.passed, ms.begun = map[*machine[T]]*matcher[T]{}, nil, nil, nil, nil
 	for m, s := range all {
 		if !s.draining {
 			ms.enable(m)
@@ -81,11 +83,11 @@ func (ms *matcherSet[T]) prune() {
 	}
 }
 
-// firstTests returns tests of which an event must pass one to start a match.
-func (s *matcher[T]) firstTests() (tests []int32) {
-	for _, w := range s.states[0].edges {
-		t := int32(noTest)
-		if all := s.tests[s.states[w.to].cond]; len(all) > 0 {
+// firstTests returns tests of which an event must pass one to start a match. A nil test is passed by every event.
+func (m *machine[T]) firstTests() (tests []*test[T]) {
+	for _, w := range m.states[0].edges {
+		var t *test[T]
+		if all := m.conds[m.states[w.to].cond].alone; len(all) > 0 {
 			t = all[0]
 		}
 		if !slices.Contains(tests, t) {
@@ -95,29 +97,41 @@ func (s *matcher[T]) firstTests() (tests []int32) {
 	return tests
 }
 
-// firstStart returns the index of the first start whose test the current event passes, or the number of starts. Most
-// events pass none, so it caches only a success.
-func (ms *matcherSet[T]) firstStart() int {
-	for i := range ms.starts {
-		switch t := ms.starts[i].test; {
-		case t == noTest:
-			return i
-		case ms.cache.tests[t](ms.cache.event):
-			ms.cache.note(t, true)
-			return i
+// at makes event the current event, runs the tests of all starts, and reports whether it has passed one.
+func (ms *matcherSet[T]) at(event T) bool {
+	ms.cache.at(event)
+	ms.passed = ms.passed[:0]
+	for ms.tested = 0; ms.tested < len(ms.starts); ms.tested++ {
+		ms.testStarts()
+	}
+	return len(ms.passed) > 0
+}
+
+// testStarts runs the tests of the remaining starts. It returns early if it has recovered from the panic of one.
+func (ms *matcherSet[T]) testStarts() {
+	if ms.failed != nil {
+		defer func() {
+			if v := recover(); v != nil {
+				ms.failed(ms.starts[ms.tested].number, v)
+			}
+		}()
+	}
+	for ; ms.tested < len(ms.starts); ms.tested++ {
+		st := &ms.starts[ms.tested]
+		if st.test == nil {
+			ms.passed = append(ms.passed, st)
+		} else if st.test.met(ms.cache.event) {
+			ms.passed = append(ms.passed, st)
+			ms.cache.note(st.number, true)
 		}
 	}
-	return len(ms.starts)
 }
 
 // starting returns, in order, the matchers that start a match with the current event and have not been used in this
-// round. It skips the given number of starts.
-func (ms *matcherSet[T]) starting(skip int) []*matcher[T] {
+// round.
+func (ms *matcherSet[T]) starting() []*matcher[T] {
 	begun := ms.begun[:0]
-	for _, st := range ms.starts[skip:] {
-		if st.test != noTest && !ms.cache.meets([]int32{st.test}) {
-			continue
-		}
+	for _, st := range ms.passed {
 		for _, s := range st.matchers {
 			if s.round != ms.round && s.begins() {
 				s.round, begun = ms.round, append(begun, s)

@@ -47,6 +47,7 @@ type rowKey[K any] struct {
 // A row is the value of a key row or an early row. The value of a timer row is nil.
 type row[T any] struct {
 	patterns []partials[T]      // key row: the partial matches of the patterns that have any
+	room     [1]partials[T]     // the first memory of patterns, which saves an allocation and a cache miss
 	timer    int64              // key row: the time of its timer, or 0
 	last     int64              // key row: the time of the last event
 	origin   origin             // key row: the origin of the last event
@@ -137,7 +138,7 @@ func decodeRow[T any](src []byte, events serde.Serde[T], patterns *patternSource
 		r.event = &event
 		return r, err
 	case keyRow:
-		r.timer, r.last, r.origin = in.Varint(), in.Varint(), origin(in.Varint())
+		r.patterns, r.timer, r.last, r.origin = r.room[:0], in.Varint(), in.Varint(), origin(in.Varint())
 		return r, r.decodePatterns(&in, events, patterns)
 	}
 	return nil, errDamaged
@@ -210,7 +211,9 @@ func (p *partials[T]) encode(dst []byte, events serde.Serde[T]) ([]byte, error) 
 	dst = ints(dst, int64(len(p.open)))
 	for i := range p.open {
 		o := &p.open[i]
-		dst = ints(dst, int64(o.state), int64(o.edges), o.begin.number, o.begin.time, idOf(o.node))
+		if dst = ints(dst, int64(o.state)); !p.isImplied(o) {
+			dst = ints(dst, int64(o.edges), o.begin.number, o.begin.time, idOf(o.node))
+		}
 	}
 	dst = ints(dst, int64(len(p.done)))
 	for _, c := range p.done {
@@ -219,6 +222,9 @@ func (p *partials[T]) encode(dst []byte, events serde.Serde[T]) ([]byte, error) 
 	binary.BigEndian.PutUint32(dst[begin:], uint32(len(dst)-begin-4))
 	return dst, nil
 }
+
+// isImplied reports whether only the state of o is stored. That holds for the empty match of a rule.
+func (p *partials[T]) isImplied(o *partial[T]) bool { return o.state == 0 && p.of.source != "" }
 
 // usualNodes is the number of nodes that are encoded without an allocation.
 const usualNodes = 32
@@ -273,11 +279,13 @@ func (p *partials[T]) decode(in *rowcodec.Reader, events serde.Serde[T]) error {
 			return err
 		}
 	}
-	p.open = make([]partial[T], in.Below(len(in.Rest)/5+1))
+	p.open = make([]partial[T], in.Below(len(in.Rest)/5+2)) // the empty match may be shorter
 	for i := range p.open {
 		o := &p.open[i]
-		o.state, o.edges = int32(in.Below(len(p.of.states))), uint64(in.Varint())
-		o.begin = mark{in.Varint(), in.Varint()}
+		if o.state, o.begin = int32(in.Below(len(p.of.states))), atStart; p.isImplied(o) {
+			continue
+		}
+		o.edges, o.begin = uint64(in.Varint()), mark{in.Varint(), in.Varint()}
 		o.node = at(in.Below(len(nodes) + 1))
 	}
 	p.done = make([]complete[T], in.Below(len(in.Rest)/4+1))

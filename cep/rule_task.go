@@ -25,7 +25,7 @@ type ruleTask[T any] struct {
 
 func newRuleTask[T any](book *rulebook.Book, c *ruleCompiler[T], matchers *matcherSet[T], events serde.Serde[T]) *ruleTask[T] {
 	t := &ruleTask[T]{book: book, compiler: c, matchers: matchers}
-	t.cursor, matchers.prepare = book.Cursor(t.replace), t.prepare
+	t.cursor, matchers.prepare, matchers.failed = book.Cursor(t.replace), t.prepare, t.testFailed
 	matchers.cache.sizeOf = func(event T) int32 {
 		t.buf, _ = events.Append(t.buf[:0], event) // the commit reports an event that cannot be encoded
 		return nodeBytes(len(t.buf))
@@ -61,7 +61,11 @@ func (t *ruleTask[T]) prepare(s *matcher[T]) {
 	for i, seen := range s.seen {
 		if seen != nil {
 			s.seen[i] = func(event T, m Match[T]) bool {
-				defer t.survive(s, noTest)
+				defer func() {
+					if v := recover(); v != nil {
+						s.conditionFailed(v)
+					}
+				}()
 				return seen(event, m)
 			}
 		}
@@ -69,30 +73,26 @@ func (t *ruleTask[T]) prepare(s *matcher[T]) {
 	for tests := s.cache.tests; t.guarded < len(tests); t.guarded++ {
 		number, met := int32(t.guarded), tests[t.guarded]
 		tests[number] = func(event T) bool {
-			defer t.survive(nil, number)
+			defer func() {
+				if v := recover(); v != nil {
+					t.testFailed(number, v)
+				}
+			}()
 			return met(event)
 		}
 	}
 }
 
-// survive recovers from the panic of a condition. It counts a failure for the given matcher, and for all enabled
-// matchers that use the given test.
-func (t *ruleTask[T]) survive(of *matcher[T], test int32) {
-	v := recover()
-	if v == nil {
-		return
-	}
-	message := fmt.Sprint("a condition has failed: ", v)
-	if of != nil {
-		of.tally.Fail(message)
-		return
-	}
+// testFailed counts the panic of a test for all enabled matchers that use the test.
+func (t *ruleTask[T]) testFailed(test int32, v any) {
 	for _, s := range t.matchers.all {
 		if !s.draining && slices.ContainsFunc(s.tests, func(tests []int32) bool { return slices.Contains(tests, test) }) {
-			s.tally.Fail(message)
+			s.conditionFailed(v)
 		}
 	}
 }
+
+func (s *matcher[T]) conditionFailed(v any) { s.tally.Fail(fmt.Sprint("a condition has failed: ", v)) }
 
 // maxRowBytes is the most that the partial matches of one key may take. The row must fit into a changelog record, and
 // brokers accept 1 MB by default.

@@ -16,7 +16,6 @@ type move struct {
 	now    int64
 	event  bool   // the current event is matched too
 	origin origin // of that event
-	skip   int    // the event is known to fail the tests of this many starts: see [matcherSet.firstStart]
 
 	due     bool  // some partial matches may have timed out
 	soonest int64 // the earliest timeout: with an event, of the new partial matches; without one, of all
@@ -41,7 +40,7 @@ func (d *detection[K, V]) update(key K, c *statestore.Cell[*row[V]], m *move) er
 	}
 	clear(before[len(r.patterns):])
 	if m.event {
-		for _, s := range d.matchers.starting(m.skip) {
+		for _, s := range d.matchers.starting() {
 			if err := d.movePattern(key, r, s, &partials[V]{}, own, m); err != nil {
 				return err
 			}
@@ -70,11 +69,10 @@ func (d *detection[K, V]) rowToChange(c *statestore.Cell[*row[V]]) (r *row[V], o
 	}
 	if r = d.free.take(); r == nil {
 		r = &row[V]{}
+		r.patterns = r.room[:0]
 	}
-	if c.OK {
-		patterns := append(r.patterns[:0], c.Value.patterns...)
-		*r = *c.Value
-		r.patterns = patterns
+	if was := c.Value; c.OK {
+		r.patterns, r.timer, r.last, r.origin = append(r.patterns[:0], was.patterns...), was.timer, was.last, was.origin
 	}
 	return r, false
 }
