@@ -323,6 +323,11 @@ var windowed = []operation{
 	{"tumbling-closed", anyway, func(in inputs) texts {
 		return timed(in.clicks.GroupByKey().Windowed(minute).Emit(window.OnClose).Reduce("tumbling-closed", plus))
 	}, closed(ofMinute, 0)},
+	{"closed-to-topic", anyway, func(in inputs) texts {
+		in.clicks.GroupByKey().Windowed(minute).Emit(window.OnClose).Reduce("closed-to-topic", plus).
+			MapTo(topic.Of[string, string]("closed-to-topic"), func(k window.Key[string], v int64) (string, string) { return name(k.Key, k.Start), text(v) })
+		return nil
+	}, closed(ofMinute, 0)},
 	{"hopping-closed", anyway, func(in inputs) texts {
 		return timed(in.clicks.GroupByKey().Windowed(hops).Emit(window.OnClose).Aggregate("hopping-closed", total()))
 	}, closed(ofHops, 0)},

@@ -96,9 +96,6 @@ func testOperators(t *testing.T, cfg millrace.Config, partitions ...int32) {
 			if o.mode == outside {
 				results = r.seen.done[o.name]
 			}
-			if len(partitions) > 0 && o.name == "sliding-closed" { // as the report of a merge says
-				results = lastOf(results)
-			}
 			if diff := cmp.Diff(o.mode.arrange(o.want(clicks, visits)), o.mode.arrange(results)); diff != "" {
 				t.Errorf("computed naively (-), got (+):\n%s", diff)
 			}
