@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -88,6 +89,7 @@ type edgeAt struct{ state, edge int }
 
 type compiler[T any] struct {
 	*machine[T]
+	limits
 	number map[string]int32 // of each stage, by name
 	until  []int32          // the Until conditions of the enclosing groups
 	groups int32            // the number of group repetitions so far
@@ -95,15 +97,24 @@ type compiler[T any] struct {
 	errs   []error
 }
 
-// maxStates limits unrolling, for a pattern such as a thousand repetitions of a thousand repetitions.
-const maxStates = 10_000
+// limits bound the time and the memory of a compilation.
+type limits struct {
+	maxStates int // for a pattern such as a thousand repetitions of a thousand repetitions; an event takes two states
+	maxStages int
+}
 
 func compile[T any](name string, p Pattern[T]) (*machine[T], error) {
-	c := &compiler[T]{machine: &machine[T]{names: names{pattern: name}, within: p.within.Milliseconds(), skip: p.skip, target: -1, preferred: p.preferred}, number: map[string]int32{}}
+	return compileWithin(limits{maxStates: 10_000, maxStages: math.MaxInt}, name, p)
+}
+
+func compileWithin[T any](l limits, name string, p Pattern[T]) (*machine[T], error) {
+	c := &compiler[T]{limits: l, machine: &machine[T]{names: names{pattern: name}, within: p.within.Milliseconds(), skip: p.skip, target: -1, preferred: p.preferred}, number: map[string]int32{}}
 	if p.preferred && p.skip.kind == noSkip {
 		c.skip = SkipPastLast
 	}
-	c.check(p)
+	if c.check(p); len(c.stages) > c.maxStages {
+		c.fail("the pattern has %d stages, and at most %d are allowed", len(c.stages), c.maxStages)
+	}
 	if len(c.errs) > 0 {
 		return nil, errors.Join(c.errs...)
 	}
@@ -123,8 +134,8 @@ func compile[T any](name string, p Pattern[T]) (*machine[T], error) {
 			break
 		}
 	}
-	if len(c.states) > maxStates {
-		c.fail("with its repetitions unrolled, the pattern has more than %d events", maxStates)
+	if len(c.states) > c.maxStates {
+		c.fail("with its repetitions unrolled, the pattern has more than %d events", c.maxStates/2-1)
 	}
 	if err := errors.Join(c.errs...); err != nil {
 		return nil, err
@@ -213,7 +224,7 @@ func (c *compiler[T]) repeated(s *stage[T], from []exit) []exit {
 		skip, from = ranked(skip, less), ranked(from, more)
 	}
 	at := from
-	for i := 1; (s.most == 0 || i <= s.most) && len(c.states) <= maxStates; i++ {
+	for i := 1; (s.most == 0 || i <= s.most) && len(c.states) <= c.maxStates; i++ {
 		how, gap := s.how, s.gap
 		if i > 1 {
 			how, gap = s.inner, s.repeatGap
@@ -365,7 +376,7 @@ func join(a, b []int32) []int32 {
 // once compiles one repetition of a stage. It adds the edges that enter the repetition to the state whose index is the
 // last argument.
 func (c *compiler[T]) once(s *stage[T], conds conditions, in int32) []exit {
-	if len(c.states) > maxStates {
+	if len(c.states) > c.maxStates {
 		return nil
 	}
 	if s.among == nil {

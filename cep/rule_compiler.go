@@ -27,8 +27,8 @@ type ruleCompiler[T any] struct {
 	machines map[string]weak.Pointer[machine[T]] // by source
 }
 
-// maxRuleStates bounds the memory of one rule. Each event of the unrolled pattern takes two states.
-const maxRuleStates = 1024
+// ruleLimits keep a compilation short, because events wait while an instance checks a rule.
+var ruleLimits = limits{maxStates: 1002, maxStages: 100}
 
 func newRuleCompiler[T any](rules Rules[T], limited bool) *ruleCompiler[T] {
 	rules.Conditions = maps.Clone(rules.Conditions)
@@ -72,8 +72,6 @@ func (c *ruleCompiler[T]) check(s rulebook.Source) error {
 		return errors.New(`partial matches could wait forever: end the pattern with a time such as "within 10m"`)
 	case m.within > c.MaxWithin.Milliseconds():
 		return fmt.Errorf("the time after within is too long: the application allows %s (Rules.MaxWithin)", spanText(c.MaxWithin))
-	case len(m.states) > maxRuleStates:
-		return fmt.Errorf("with its repetitions unrolled, the pattern has more than %d events", maxRuleStates/2-1)
 	}
 	return nil
 }
@@ -92,7 +90,7 @@ func (c *ruleCompiler[T]) compile(s rulebook.Source) (m *machine[T], err error) 
 	if err != nil {
 		return nil, err
 	}
-	if m, err = compile(s.Name, p); err == nil {
+	if m, err = compileWithin(ruleLimits, s.Name, p); err == nil {
 		m.version, m.since = s.Version, s.From
 	}
 	return m, err

@@ -68,14 +68,15 @@ var _ = rulebook.Rule(Rule{}) // the twins have the same fields
 // No rule stops the application:
 //   - A record that is invalid is rejected and logged, and the rule's earlier version stays. The store name + "-rules"
 //     has each rule's latest version, and the reason for a rejection.
-//   - A pattern needs "within", unless the detection has a [Limit]. It can have about 500 events, with its repetitions
-//     unrolled.
+//   - A pattern needs "within", unless the detection has a [Limit]. It can have 100 stages, and about 500 events with
+//     its repetitions unrolled.
 //   - A condition that panics is not met. A skip with "or fail" that fails discards the key's partial matches.
 //   - A key can have 10,000 partial matches of a version, or the number of the Limit. Those of all rules together can
 //     have 900 KB of events, where an event counts for each partial match that has it. Beyond that, the version that has
 //     the most loses its oldest.
 //
-// The console and "millrace rules" show these failures and drops for each rule.
+// The console and "millrace rules" show these failures and drops for each rule. A panic in the given function is a
+// failure of the program, and the error policy applies. So the function should accept any stage names.
 func DetectFrom[K, V, R any](s *kstream.Grouped[K, V], name string, rules Rules[V], of func(Match[V]) R, options ...OptionFor[V]) *kstream.KStream[K, R] {
 	return only(detectFrom(s, name, rules, settingsOf(options)), false, of)
 }

@@ -107,6 +107,11 @@ func TestARejectedRecordLeavesTheRuleAsItWas(t *testing.T) {
 		`{"version":2,"pattern":"b within 1m"}`, `{"off":true,"pattern":"b within 1m"}`, `{"from":"today","pattern":"b within 1m"}`,
 		`{"pattern":"x within 1m","conditions":{"x":"long"}}`, `{"pattern":"b within 1m","conditions":{"b":"c"}}`, "\xff",
 	}
+	var stages []string
+	for i := range 101 {
+		stages = append(stages, fmt.Sprintf("s%d:b", i))
+	}
+	bad = append(bad, `{"pattern":"`+strings.Join(stages, ",")+` within 1m"}`)
 	for _, value := range bad {
 		if err := d.PipeBytes(rules.Name(), processor.Record[[]byte, []byte]{Key: []byte("r"), Value: []byte(value)}); err != nil {
 			t.Fatalf("%s: %v", value, err)

@@ -99,7 +99,7 @@ func TestAMistakeInATextIsShownWhereItIs(t *testing.T) {
 		"a -> \"b":               "column 6: a quoted name has no closing quote",
 		"a; b":                   `column 2: ';' has no meaning here`,
 		"a -> b -> a":            `two stages are called "a"`,
-		"a{1000000000}":          "more than 10000 events",
+		"a{1000000000}":          "more than 4999 events",
 		strings.Repeat("(", 1e5): "nested more than 100 deep",
 	} {
 		if _, err := Parse(text, conditions); err == nil || !strings.Contains(err.Error(), want) {
