@@ -9,12 +9,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"reflect"
 	"slices"
-	"sync"
 
 	"github.com/millrace/millrace/internal/encoding/lossless"
-	"github.com/millrace/millrace/internal/encoding/serdeconv"
 	"github.com/millrace/millrace/serde"
 )
 
@@ -230,22 +227,4 @@ func (r *Ranking[V]) UnmarshalBinary(src []byte) error {
 	})
 	*r = Ranking[V]{n: n, rows: rows}
 	return err
-}
-
-// serdes holds a *serde.Serde for each type of ranked values, because finding one takes microseconds.
-var serdes sync.Map
-
-func serdeOf[V any]() (*serde.Serde[V], error) {
-	if s, ok := serdes.Load(reflect.TypeFor[V]()); ok {
-		return s.(*serde.Serde[V]), nil
-	}
-	s, err := serde.For[V]()
-	if err == nil {
-		s = serdeconv.Lossless(s)
-		err = s.Err
-	}
-	if err == nil {
-		serdes.Store(reflect.TypeFor[V](), &s)
-	}
-	return &s, err
 }

@@ -10,9 +10,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"sync"
-
-	"github.com/millrace/millrace/serde"
 )
 
 // TopBy sums the amounts for each key, and ranks the n keys with the highest sums. n must be from 1 to 100,000. K is any
@@ -152,18 +149,4 @@ func (l *Leaders[K, N]) UnmarshalBinary(src []byte) error {
 		return err
 	})
 	return err
-}
-
-// keySerdes holds a *serde.Serde for each type of ranked keys, as serdes does for values.
-var keySerdes sync.Map
-
-func keySerdeOf[K any]() (*serde.Serde[K], error) {
-	if s, ok := keySerdes.Load(reflect.TypeFor[K]()); ok {
-		return s.(*serde.Serde[K]), nil
-	}
-	s, err := serde.ForKey[K]()
-	if err == nil {
-		keySerdes.Store(reflect.TypeFor[K](), &s)
-	}
-	return &s, err
 }
