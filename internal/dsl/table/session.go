@@ -84,17 +84,20 @@ func AggregateSession[K, A any](in flow.Stream, op, name string, spec windowspec
 		closes: &closeRule{
 			end: func(k any) int64 { return k.(*window.SessionKey[K]).End }, grace: least + 1, merge: true, store: def, life: max(w.Retention, w.Needed) + 1,
 		},
-		rows: func(env plan.Env) Lookup {
-			store, shared := statestore.Typed[*statestore.SessionStore[K, A]](env.Store(name)), &typedUpdater[A]{}
-			return untypedRows(func(k window.SessionKey[K]) (opt.V[A], int64, error) {
-				v, timestamp, ok, err := store.Get(k.Key, k.Start, k.End)
-				if ok {
-					v = shared.replaced(v, updater.Share)
-				}
-				return opt.V[A]{Value: v, OK: ok}, timestamp, err
-			})
-		},
+		rows: func(env plan.Env) Lookup { return sessionLookup[K, A](env.Store(name), updater) },
 	}, out.Node)
+}
+
+// sessionLookup returns the lookup of one task in a store of sessions.
+func sessionLookup[K, A any](sessions statestore.Core, updater Updater) Lookup {
+	store, shared := statestore.Typed[*statestore.SessionStore[K, A]](sessions), &typedUpdater[A]{}
+	return untypedRows(func(k window.SessionKey[K]) (opt.V[A], int64, error) {
+		v, timestamp, ok, err := store.Get(k.Key, k.Start, k.End)
+		if ok {
+			v = shared.replaced(v, updater.Share)
+		}
+		return opt.V[A]{Value: v, OK: ok}, timestamp, err
+	})
 }
 
 // wholeSessions forwards only the sessions that start at the time from or later. An earlier one may have begun in input
